@@ -14,7 +14,7 @@ use isrlab_reports::story::{Story, Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, Shrinking};
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{CheckKind, Finding, Plan, Results, RunError, parallel};
+use isrlab_runner::{CheckKind, Finding, Plan, PlanResults, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
 
@@ -32,7 +32,7 @@ pub(crate) const FOUND: &str = ".found.toml";
 /// # Errors
 /// If a file cannot be written.
 pub(crate) fn save(
-    results: &mut Results,
+    results: &mut PlanResults,
     folder: &mut Folder,
     shrinking: Shrinking,
     display: &Display,

@@ -13,7 +13,7 @@ use isrlab_reports::human;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::{Identity, write_checks, write_map};
 use isrlab_runner::folder::{Folder, Manifest, REPORT_FILE};
-use isrlab_runner::{Control, ExitCode, Finished, Parts, Plan, Results, RunError, Seeds, dask};
+use isrlab_runner::{Control, ExitCode, Finished, Parts, Plan, PlanResults, RunError, Seeds, dask};
 use isrlab_scenarios::Scenario;
 use serde_json::json;
 use tempfile::TempDir;
@@ -24,7 +24,7 @@ use crate::{examples, interrupt, output, paths};
 
 // A doc comment would become the description of each command.
 #[derive(Debug, Args)]
-pub(crate) struct RunOptions {
+pub(crate) struct RunArgs {
     #[command(flatten)]
     pub input: ScenarioArgs,
     /// Fail in more cases, as CI should. Exit with 1 if acknowledged records are lost unexpectedly, even if a
@@ -67,7 +67,7 @@ pub(crate) enum Rerun {
     MayDiffer,
 }
 
-impl RunOptions {
+impl RunArgs {
     /// Returns the plan of a replay.
     pub(crate) fn plan(&self, scenario: Scenario, seeds: u64) -> Plan {
         Plan {
@@ -154,9 +154,9 @@ impl RunOptions {
         &self,
         mut folder: Option<Folder>,
         identity: Identity<'_>,
-        results: Results,
+        results: PlanResults,
         details: &Details,
-        build_document: impl FnOnce(&Results, &[Figure], Option<&Folder>) -> Document,
+        build_document: impl FnOnce(&PlanResults, &[Figure], Option<&Folder>) -> Document,
     ) -> Result<ExitCode, output::Error> {
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {

@@ -11,11 +11,11 @@ use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::Identity;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster, with_default_fixes};
-use isrlab_runner::{Control, ExitCode, Progress, RunError, dask};
+use isrlab_runner::{Control, ExitCode, PlanProgress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
 
-use crate::execute::{Remote, Rerun, RunOptions, parts_path};
+use crate::execute::{Remote, Rerun, RunArgs, parts_path};
 use crate::output::Error;
 use crate::progress::{BAR, Display, with_progress};
 use crate::scenario::{apply, print_notes_for};
@@ -34,7 +34,7 @@ pub(crate) struct FuzzArgs {
     #[arg(long, value_name = "DURATION", default_value = "1m")]
     budget: SimDuration,
     #[command(flatten)]
-    run: RunOptions,
+    run: RunArgs,
     /// Search under every profile
     #[arg(long, conflicts_with = "profile")]
     all_profiles: bool,
@@ -112,7 +112,7 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
 
     let mut results = with_progress(!options.output.quiet, |Control { stop, progress }| {
         // The display needs the budget to estimate the remaining time.
-        let progress = &|current: &Progress| progress(&Progress { budget, ..*current });
+        let progress = &|current: &PlanProgress| progress(&PlanProgress { budget, ..*current });
         let (path, _temporary) = parts_path(folder.as_ref())?;
         let parts = options.open_parts(plan, &path, Control { stop, progress })?;
         let mut results = if args.remote.on.is_some() {

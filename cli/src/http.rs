@@ -33,17 +33,21 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(10);
 
 /// A complete `GET` or `POST` request for this machine.
-pub(crate) struct Request {
+pub(crate) struct HttpRequest {
     pub method: String,
     /// The path of the URL, without the query string.
     pub path: String,
     pub body: Bytes,
 }
 
-pub(crate) type Response = hyper::Response<Full<Bytes>>;
+pub(crate) type HttpResponse = hyper::Response<Full<Bytes>>;
 
 /// Builds a response. Panics if `content_type` is not a valid header value.
-pub(crate) fn response(status: StatusCode, content_type: &str, body: impl Into<Bytes>) -> Response {
+pub(crate) fn response(
+    status: StatusCode,
+    content_type: &str,
+    body: impl Into<Bytes>,
+) -> HttpResponse {
     let builder = hyper::Response::builder()
         .status(status)
         .header(CONTENT_TYPE, content_type);
@@ -62,7 +66,7 @@ pub(crate) fn response(status: StatusCode, content_type: &str, body: impl Into<B
 pub(crate) fn serve(
     listener: TcpListener,
     body_bytes_max: usize,
-    handler: impl Fn(Request) -> Response + Send + Sync + 'static,
+    handler: impl Fn(HttpRequest) -> HttpResponse + Send + Sync + 'static,
 ) -> io::Result<()> {
     let handler = Arc::new(handler);
     let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
@@ -102,7 +106,7 @@ fn spawn_connection(
     stream: TcpStream,
     permit: OwnedSemaphorePermit,
     body_bytes_max: usize,
-    handler: Arc<impl Fn(Request) -> Response + Send + Sync + 'static>,
+    handler: Arc<impl Fn(HttpRequest) -> HttpResponse + Send + Sync + 'static>,
 ) {
     let (response_ready, mut on_response) = mpsc::channel(1);
     let service = service_fn(move |request| {
@@ -131,8 +135,8 @@ fn spawn_connection(
 async fn respond(
     request: hyper::Request<Incoming>,
     body_bytes_max: usize,
-    handler: Arc<impl Fn(Request) -> Response + Send + Sync + 'static>,
-) -> Result<Response, JoinError> {
+    handler: Arc<impl Fn(HttpRequest) -> HttpResponse + Send + Sync + 'static>,
+) -> Result<HttpResponse, JoinError> {
     let refuse = |status| Ok(response(status, "text/plain", ""));
 
     let (head, body) = request.into_parts();
@@ -158,7 +162,7 @@ async fn respond(
         return Ok(response(StatusCode::FORBIDDEN, "text/plain", help));
     }
 
-    let request = Request {
+    let request = HttpRequest {
         method: head.method.to_string(),
         path: path.to_owned(),
         body: body.to_bytes(),

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::Mutex;
 
 use console::Style;
-use isrlab_reports::document::{Mark, Verdict};
+use isrlab_reports::document::{Headline, Mark};
 use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::printable;
 use serde_json::{Value, json};
@@ -89,7 +89,7 @@ pub(crate) fn result(text: &str, code: ExitCode) -> ExitCode {
 }
 
 /// Prints a result like [`result`]. A terminal shows the marks of its checks and its `verdict` in colour.
-pub(crate) fn judged_result(text: &str, verdict: Option<&Verdict>, code: ExitCode) -> ExitCode {
+pub(crate) fn judged_result(text: &str, verdict: Option<&Headline>, code: ExitCode) -> ExitCode {
     let escaped = escape(text);
     match verdict {
         Some(verdict) if console::colors_enabled() => print(&coloured(&escaped, verdict), code),
@@ -98,7 +98,7 @@ pub(crate) fn judged_result(text: &str, verdict: Option<&Verdict>, code: ExitCod
 }
 
 /// Colours each mark that starts a line, and the first word of the last paragraph if that is the `verdict`.
-fn coloured(text: &str, verdict: &Verdict) -> String {
+fn coloured(text: &str, verdict: &Headline) -> String {
     let paint_start = |line: &str, start: &str, mark: Mark| {
         let rest = line.strip_prefix(start)?;
         let style = match mark {

@@ -9,13 +9,15 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use isrlab_playground::{Backend, DEFAULT_SCENARIO, Start, WORKER, page, percent_done, respond};
+use isrlab_playground::{
+    Backend, DEFAULT_SCENARIO, OpeningScenario, WORKER, page, percent_done, respond,
+};
 use isrlab_runner::folder::{AtomicFile, Comment, OutputKind, stamped};
-use isrlab_runner::{Control, ExitCode, Progress, RunError};
+use isrlab_runner::{Control, ExitCode, PlanProgress, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::args::Overwrite;
-use crate::http::{self, Request, StatusCode};
+use crate::http::{self, HttpRequest, StatusCode};
 use crate::output::{self, Error};
 use crate::paths::check_file;
 use crate::scenario::{ScenarioArgs, apply, print_notes};
@@ -70,7 +72,7 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
     }
 
     let shows_all_profiles = !input.profile.is_empty();
-    let start = Start::of(&scenario, shows_all_profiles)?;
+    let start = OpeningScenario::of(&scenario, shows_all_profiles)?;
     Ok(match &args.export {
         Some(folder) => export(folder, args, &page(Backend::Wasm, &start)),
         None => serve(args.port, page(Backend::Server, &start)),
@@ -101,7 +103,7 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
     // Clips have their own slot, so that they never stop the run of a scenario.
     let runs = RunSlot::default();
     let clips = RunSlot::default();
-    let handler = move |Request { method, path, body }| {
+    let handler = move |HttpRequest { method, path, body }| {
         let json = match (method.as_str(), path.strip_prefix(&root)) {
             ("GET", Some("")) => {
                 return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone());
@@ -156,7 +158,7 @@ impl RunSlot {
 
     /// Stops the current run, and handles a JSON request of the page.
     fn respond(&self, request: &str) -> String {
-        let progress = &|progress: &Progress| {
+        let progress = &|progress: &PlanProgress| {
             self.percent_done
                 .store(percent_done(progress), Ordering::Relaxed)
         };

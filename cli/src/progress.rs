@@ -4,7 +4,7 @@ use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use isrlab_runner::{ClassicsProgress, Control, Progress};
+use isrlab_runner::{ClassicsProgress, Control, PlanProgress};
 
 /// The layout of a bar with a message, for [`Display::new`].
 pub(crate) const BAR: &str = "{bar:30} {msg}";
@@ -21,7 +21,7 @@ const SHORT_VIRTUAL_NS_MAX: u64 = 3_600 * 1_000_000_000;
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
 pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
     let display = Display::new(is_shown, BAR);
-    let progress = &|progress: &Progress| {
+    let progress = &|progress: &PlanProgress| {
         if progress.runs > SHORT_RUNS_MAX || progress.virtual_ns > SHORT_VIRTUAL_NS_MAX {
             display.suggest_release_build();
         }
@@ -133,9 +133,9 @@ impl Display {
 }
 
 /// Returns the fraction of the work that is done, and a message.
-fn describe(progress: &Progress, elapsed: Duration) -> (f64, String) {
+fn describe(progress: &PlanProgress, elapsed: Duration) -> (f64, String) {
     let fraction = |done: f64, all: f64| (done / all.max(1.0)).min(1.0);
-    let Progress {
+    let PlanProgress {
         runs, runs_done, ..
     } = *progress;
     let elapsed_s = elapsed.as_secs_f64();

@@ -1,9 +1,11 @@
 //! Reports the checks of a command: to the terminal, as JUnit XML and to GitHub.
 
 use isrlab_reports::ci::{annotations, write_junit};
-use isrlab_reports::document::{Document, Verdict};
+use isrlab_reports::document::{Document, Headline};
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, Results, RunError, Strictness};
+use isrlab_runner::{
+    Check, CheckTotal, ExitCode, Fact, Outcome, PlanResults, RunError, Strictness,
+};
 use serde_json::{Value, json};
 
 use crate::args::{Format, OutputOptions};
@@ -27,7 +29,7 @@ impl OutputOptions {
     pub(crate) fn report_runs(
         &self,
         mut document: Document,
-        results: Results,
+        results: PlanResults,
         folder: Option<&Folder>,
         extra: Value,
     ) -> ExitCode {
@@ -53,7 +55,7 @@ impl OutputOptions {
 
     /// Prints `document`, and reports `checks` to CI. Returns their exit code, or a worse one if that fails.
     pub(crate) fn report(&self, mut document: Document, mut checks: Vec<CheckTotal>) -> ExitCode {
-        let verdict = document.verdict.as_ref().map(Verdict::to_string);
+        let verdict = document.verdict.as_ref().map(Headline::to_string);
         if let Some(path) = &self.junit
             && let Err(error) =
                 write_junit(path, &document.name, &verdict.unwrap_or_default(), &checks)

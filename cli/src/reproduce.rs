@@ -12,10 +12,10 @@ use isrlab_logs::Period;
 use isrlab_reports::table::{Identity, RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
-use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord, options};
+use isrlab_runner::{ExitCode, Plan, PlanResults, Reproduction, RunError, RunRecord, options};
 use isrlab_scenarios::{ByDefault, OutsideFiles, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
-use isrlab_validation::{self as real, Build, Kafka, Monitor, Phase, RealRun, Trigger};
+use isrlab_validation::{self as real, Build, Kafka, Phase, RealRun, RequiredEvents, RunControl};
 use serde_json::json;
 
 use crate::args::OutputOptions;
@@ -139,7 +139,7 @@ impl ReproduceArgs {
 pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     let stop = &interrupt::catch();
     let (plan, build) = args.plan()?;
-    let real_plan = real::Plan::new(&plan.scenario, &build.version)?;
+    let real_plan = real::RealRunPlan::new(&plan.scenario, &build.version)?;
     for note in &real_plan.notes {
         args.output.input_note(note);
     }
@@ -147,11 +147,11 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     // The plan has one profile and varies no key, so this is its only cell.
     let cell = plan.prepare(0)?.without_excuses();
     // The trigger is simulated without the fixes, because a fixed build must still take the steps that lead to the bug.
-    let trigger = Trigger::new(&cell, interrupt::is_caught)?;
+    let trigger = RequiredEvents::new(&cell, interrupt::is_caught)?;
 
     let progress = &progress(&args.output, &plan);
     // This can refuse the command, so it comes before an earlier result is removed.
-    let kafka = Kafka::open(&build, &real_plan, Monitor { stop, progress })?;
+    let kafka = Kafka::open(&build, &real_plan, RunControl { stop, progress })?;
     let mut reproduction = Reproduction {
         kafka: build.version.name,
         is_patched: !args.classpath.is_empty(),
@@ -232,7 +232,7 @@ fn repeat(
     folder: &mut Folder,
     reproduction: &mut Reproduction,
     run_in: impl Fn(&Path) -> real::Result<(RunRecord, RealRun)>,
-) -> Result<(Results, Option<RealRun>), Error> {
+) -> Result<(PlanResults, Option<RealRun>), Error> {
     let mut records = Vec::new();
     let mut worst = None;
     let mut failed_run = None;
@@ -270,7 +270,7 @@ fn repeat(
 
     let mut tables = RunTables::without_producers(folder, Identity::by_profile(plan), None)?;
     let records = records.into_iter().map(|record| tables.add(record));
-    let mut results = Results::of_real(plan, args.command(plan), records)?;
+    let mut results = PlanResults::of_real(plan, args.command(plan), records)?;
     if let Some(number) = failed_run {
         results.explain_missing_runs(&format!("the harness failed in run {number}"));
     }

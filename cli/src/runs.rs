@@ -13,14 +13,14 @@ use isrlab_reports::table::{EventFiles, Identity, RunTables, write_differences};
 use isrlab_reports::{document, story};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
-    Cell, Control, ExitCode, Parts, Plan, Results, RunError, RunRecord, Sampling, Statistic, dask,
-    parallel, run_unobserved,
+    Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, RunRecord, Sampling, Statistic,
+    dask, parallel, run_unobserved,
 };
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 
-use crate::execute::{Remote, Rerun, RunOptions, parts_path};
+use crate::execute::{Remote, Rerun, RunArgs, parts_path};
 use crate::interrupt;
 use crate::output::Error;
 use crate::progress::with_progress;
@@ -33,7 +33,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     #[command(flatten)]
-    run: RunOptions,
+    run: RunArgs,
 }
 
 #[derive(Debug, Args)]
@@ -105,7 +105,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
             .as_mut()
             .map(|folder| RunTables::create(folder, identity, None));
         let mut results = tabulate(&parts, tables.transpose()?, |records| {
-            Results::of_sweep(&plan, records)
+            PlanResults::of_sweep(&plan, records)
         })?;
         match &mut folder {
             Some(folder) => write_differences(folder, &parts, &mut results)?,
@@ -128,7 +128,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
 }
 
 /// Repeats the worst run of a complete sweep for its details, if it failed.
-fn observe_worst_failure(results: &Results, control: Control<'_>) -> Result<Details, RunError> {
+fn observe_worst_failure(results: &PlanResults, control: Control<'_>) -> Result<Details, RunError> {
     let has_failed = results.is_complete() && results.outcome().is_failure();
     let Some(worst) = results.worst_cell().filter(|_| has_failed) else {
         return Ok(Details::default());
@@ -150,8 +150,8 @@ type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
 fn tabulate(
     parts: &Parts<'_>,
     tables: Option<RunTables<'_>>,
-    add_up: impl FnOnce(Records<'_>) -> Result<Results, RunError>,
-) -> Result<Results, RunError> {
+    add_up: impl FnOnce(Records<'_>) -> Result<PlanResults, RunError>,
+) -> Result<PlanResults, RunError> {
     let Some(mut tables) = tables else {
         return add_up(&mut parts.records());
     };
@@ -161,11 +161,11 @@ fn tabulate(
 
 /// Does the missing runs of a replay, and writes the tables of all. The details are those of the worst seed.
 fn run_observed(
-    options: &RunOptions,
+    options: &RunArgs,
     plan: &Plan,
     folder: Option<&mut Folder>,
     control: Control<'_>,
-) -> Result<(Results, Details), RunError> {
+) -> Result<(PlanResults, Details), RunError> {
     let (path, _temporary) = parts_path(folder.as_deref())?;
     let parts: Parts<'_> = options.open_parts(plan, &path, control)?;
     let identity = Identity::by_profile(plan);
@@ -194,7 +194,7 @@ fn run_observed(
 
     let tables = folder.map(|folder| RunTables::create(folder, identity, events.as_ref()));
     let mut results = tabulate(&parts, tables.transpose()?, |records| {
-        Results::of(plan, records)
+        PlanResults::of(plan, records)
     })?;
     results.explain(control)?;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use isrlab_protocol::formula::{OwnFormula, ReaderKind};
 use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, TimerPhases, Topic};
 use isrlab_scenarios::{InvariantFile, OwnRule, RuleFile, Scenario};
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use itertools::Itertools;
 
 use crate::error::CheckError;
@@ -26,7 +26,7 @@ pub struct Definitions {
     /// The formulas for the lag of a mirror or a share group.
     pub(crate) formulas: Vec<Arc<OwnFormula>>,
     /// The invariants for all rules.
-    pub(crate) invariants: Vec<(file::Invariant, Invariant)>,
+    pub(crate) invariants: Vec<(file::Invariant, InvariantSpec)>,
     /// The broker settings after `--set`.
     pub(crate) settings: Settings,
 }

@@ -1,7 +1,7 @@
 //! The parameters of a check: their declarations, their values and their ranges.
 //!
-//! A check declares each of its options as a [`Parameter`]. A front end collects the user's [`Argument`]s in
-//! [`Values`], and calls [`Values::resolve`]. The check then reads them by name.
+//! A check declares each of its options as a [`ModelParameter`]. A front end collects the user's [`Argument`]s in
+//! [`ParameterValues`], and calls [`ParameterValues::resolve`]. The check then reads them by name.
 //!
 //! The arguments also decide what a check expects. Without any, it is a *survey* of its default models, which must
 //! give their stored results. Any argument but `--all` is a *selection*, whose models must keep their guarantees.
@@ -21,7 +21,7 @@ type Covering = fn(Profile) -> Option<&'static str>;
 
 /// The declaration of a parameter.
 #[derive(Debug)]
-pub struct Parameter {
+pub struct ModelParameter {
     /// The option without its dashes, such as `max-leader-epoch`.
     pub name: &'static str,
     /// The values that the option takes.
@@ -31,7 +31,7 @@ pub struct Parameter {
     /// Whether the option only adds models with stored results.
     keeps_survey: bool,
     /// The placeholder in the help, such as `FILE`, if the option accepts any text beside its names.
-    /// [`Values::resolve`] reads such files.
+    /// [`ParameterValues::resolve`] reads such files.
     pub any_text: Option<&'static str>,
     covering: Covering,
 }
@@ -52,7 +52,7 @@ pub enum ParameterKind {
     Flag,
 }
 
-impl Parameter {
+impl ModelParameter {
     const fn new(name: &'static str, kind: ParameterKind, about: &'static str) -> Self {
         Self {
             name,
@@ -144,17 +144,17 @@ pub enum Argument {
 
 /// The values of a check's parameters: the arguments, and defaults for the rest.
 #[derive(Clone, Debug, Default)]
-pub struct Values {
-    parameters: &'static [Parameter],
+pub struct ParameterValues {
+    parameters: &'static [ModelParameter],
     /// Each argument after the name of its parameter, in the given order.
     arguments: Vec<(&'static str, Argument)>,
     /// The user's own rules, formulas and invariants. Empty unless the check has `--rule`.
     pub definitions: Definitions,
 }
 
-impl Values {
+impl ParameterValues {
     /// Returns the defaults.
-    pub fn new(parameters: &'static [Parameter]) -> Self {
+    pub fn new(parameters: &'static [ModelParameter]) -> Self {
         Self {
             parameters,
             ..Self::default()
@@ -162,14 +162,14 @@ impl Values {
     }
 
     /// Returns the declaration of a parameter, if the check has it.
-    fn parameter(&self, name: &str) -> Option<&'static Parameter> {
+    fn parameter(&self, name: &str) -> Option<&'static ModelParameter> {
         self.parameters
             .iter()
             .find(|parameter| parameter.name == name)
     }
 
     /// Adds an argument, which must match the kind of the parameter.
-    pub fn push(&mut self, parameter: &Parameter, argument: Argument) {
+    pub fn push(&mut self, parameter: &ModelParameter, argument: Argument) {
         self.arguments.push((parameter.name, argument));
     }
 
@@ -325,7 +325,7 @@ impl Values {
             .map(|(_, argument)| argument)
     }
 
-    /// Returns a number that has a default. See [`Values::optional`].
+    /// Returns a number that has a default. See [`ParameterValues::optional`].
     pub(crate) fn number<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> T {
         self.optional(name).expect("the parameter has a default")
     }
@@ -337,7 +337,7 @@ impl Values {
     }
 
     /// Returns a `u8` or `u32`. A number that does not fit becomes 255, which is out of every range.
-    /// [`Values::restore_argument`] puts the original into the error.
+    /// [`ParameterValues::restore_argument`] puts the original into the error.
     pub(crate) fn optional<T: TryFrom<u32> + From<u8>>(&self, name: &str) -> Option<T> {
         let parameter = self.parameter(name)?;
         let number = match (self.arguments(name).last(), &parameter.kind) {
@@ -348,7 +348,7 @@ impl Values {
         Some(T::try_from(number).unwrap_or(u8::MAX.into()))
     }
 
-    /// Returns a time in milliseconds, if it was given as a duration. [`Values::optional`] returns a number of ticks.
+    /// Returns a time in milliseconds, if it was given as a duration. [`ParameterValues::optional`] returns a number of ticks.
     pub(crate) fn duration_ms(&self, name: &str) -> Option<i64> {
         match self.arguments(name).last()? {
             Argument::Duration(duration) => Some(duration.as_millis() as i64),
@@ -369,7 +369,7 @@ impl Values {
     /// Whether no argument selects a profile, a rule, a condition or a bound.
     pub(crate) fn is_survey(&self) -> bool {
         let selects =
-            |parameter: &Parameter| !parameter.keeps_survey && self.is_given(parameter.name);
+            |parameter: &ModelParameter| !parameter.keeps_survey && self.is_given(parameter.name);
         !self.parameters.iter().any(selects)
     }
 
@@ -388,7 +388,7 @@ impl Values {
         names.collect()
     }
 
-    /// As [`Values::chosen`], but returns only the default items if neither a name nor `--all` is given.
+    /// As [`ParameterValues::chosen`], but returns only the default items if neither a name nor `--all` is given.
     pub(crate) fn chosen_or<T: Copy>(
         &self,
         parameter: &str,

@@ -4,7 +4,7 @@ use isrlab_checker::trace::Trace;
 use isrlab_sim::engine::SimDuration;
 
 /// Converts a counterexample of one model into the text of a scenario file.
-pub(crate) type Replay = dyn Fn(&Trace) -> Result<String, ReplayError> + Send + Sync;
+pub(crate) type ScenarioWriter = dyn Fn(&Trace) -> Result<String, ReplayError> + Send + Sync;
 
 /// The reason why a counterexample cannot become a scenario.
 #[derive(Debug, thiserror::Error)]

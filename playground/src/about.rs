@@ -9,7 +9,7 @@ use crate::ms;
 
 /// One or more sentences that the page shows together.
 #[derive(Debug, Serialize)]
-pub(crate) struct Step {
+pub(crate) struct Passage {
     /// The virtual time in milliseconds; `None` if the step has no time.
     at: Option<f64>,
     /// One line without Markdown.
@@ -17,16 +17,16 @@ pub(crate) struct Step {
 }
 
 /// Returns a step for each paragraph, list item, and sentence that begins like `At 12.5 s, ` or `At 700ms, `.
-pub(crate) fn steps(about: &str) -> Vec<Step> {
+pub(crate) fn steps(about: &str) -> Vec<Passage> {
     let about = about.replace("\r\n", "\n").replace("\n- ", "\n\n");
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<Passage> = Vec::new();
     for paragraph in about.split("\n\n") {
         for (index, sentence) in plain(paragraph).split_inclusive(". ").enumerate() {
             let at = time_of(sentence);
             let text = sentence.trim_end().to_owned();
             match steps.last_mut() {
                 Some(step) if index > 0 && at.is_none() => step.text += &format!(" {text}"),
-                _ => steps.push(Step { at, text }),
+                _ => steps.push(Passage { at, text }),
             }
         }
     }

@@ -29,15 +29,15 @@ use edit::{Edit, Outline, SETTING_TABLES};
 use frames::Clip;
 use isrlab_protocol::Profile;
 use isrlab_reports::document::{self, Section};
-use isrlab_reports::figure::{self, Drawing, Span};
+use isrlab_reports::figure::{self, Drawing, Extent};
 use isrlab_reports::human::ms;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
-use isrlab_runner::{Control, Plan, Progress, Results, RunError, Sampling, parallel};
+use isrlab_runner::{Control, Plan, PlanProgress, PlanResults, RunError, Sampling, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
-pub use page::{Backend, Start, WORKER, page};
+pub use page::{Backend, OpeningScenario, WORKER, page};
 use playback::Playback;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -59,7 +59,7 @@ const FIGURE_WIDTH: f64 = 900.0;
 /// The factor by which the page enlarges the drawing behind the slider.
 const SLIDER_ZOOM: f64 = 1.09;
 /// A range of time that covers any run.
-const WHOLE_RUN: Span = (0.0, f64::MAX);
+const WHOLE_RUN: Extent = (0.0, f64::MAX);
 
 /// A request of the page. `text` is always the TOML of the scenario.
 #[derive(Deserialize)]
@@ -99,7 +99,7 @@ enum Request {
 #[derive(Default, Deserialize)]
 struct View {
     /// The times that the large figures show, in milliseconds; `None` for the whole run.
-    range: Option<Span>,
+    range: Option<Extent>,
     /// The width of the time slider, in pixels.
     slider_width: f64,
     /// The room for the large figures, in pixels.
@@ -110,7 +110,7 @@ struct View {
 #[derive(Serialize)]
 struct RunResponse {
     title: String,
-    story: Vec<about::Step>,
+    story: Vec<about::Passage>,
     /// A step can also describe the events of this many milliseconds after its time.
     step_window_ms: f64,
     duration_ms: f64,
@@ -124,7 +124,7 @@ struct RunResponse {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     fault_starts_ms: BTreeMap<String, f64>,
     /// The times of each fault under the first profile, without its first occurrence.
-    fault_repetitions_ms: Vec<Span>,
+    fault_repetitions_ms: Vec<Extent>,
     /// The figures of a replay.
     figures: Vec<DrawnFigure>,
     /// The small overview behind the time slider.
@@ -176,7 +176,7 @@ pub fn respond(request: &str, threads: usize, control: Control<'_>) -> String {
 }
 
 /// Returns how much of a run is done, from 0 to 100.
-pub fn percent_done(progress: &Progress) -> u32 {
+pub fn percent_done(progress: &PlanProgress) -> u32 {
     (100.0 * progress.virtual_ns_done as f64 / progress.virtual_ns.max(1) as f64) as u32
 }
 
@@ -278,7 +278,7 @@ fn run_scenario(
 
     let details = record(&plan, control)?;
     let results =
-        Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
+        PlanResults::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
     let document = document::replay(&results, &details, &[], None);
     let is_shown = |section: &&Section| {
         !["question", "about", "metrics", "reproduce", "stories"].contains(&section.id)
@@ -334,7 +334,7 @@ fn fault_starts_ms(run: &RunDetails) -> BTreeMap<String, f64> {
 }
 
 /// Returns the periods of all faults, without the first occurrence of each.
-fn fault_repetitions_ms(run: &RunDetails) -> Vec<Span> {
+fn fault_repetitions_ms(run: &RunDetails) -> Vec<Extent> {
     let repetitions = run
         .faults
         .iter()
@@ -354,7 +354,7 @@ fn ineffective_faults(details: &Details) -> Vec<String> {
 }
 
 /// Draws the figures that have a time axis, because the page marks the current time in each.
-fn draw_figures(results: &Results, details: &Details, view: &View) -> Vec<DrawnFigure> {
+fn draw_figures(results: &PlanResults, details: &Details, view: &View) -> Vec<DrawnFigure> {
     let width = view.figure_width.min(FIGURE_WIDTH);
     figure::figures(results, details)
         .into_iter()
@@ -409,10 +409,10 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
             let step_ns = now.as_nanos().saturating_sub(last_ns);
             last_ns = now.as_nanos();
             let virtual_ns_done = done_ns.fetch_add(step_ns, Ordering::Relaxed) + step_ns;
-            (control.progress)(&Progress {
+            (control.progress)(&PlanProgress {
                 virtual_ns,
                 virtual_ns_done,
-                ..Progress::default()
+                ..PlanProgress::default()
             });
             !control.is_stopped()
         })?;

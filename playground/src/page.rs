@@ -28,7 +28,7 @@ pub enum Backend {
 
 /// The scenario that a page opens. The default is a healthy cluster of three brokers.
 #[derive(Debug, Default)]
-pub struct Start {
+pub struct OpeningScenario {
     /// The scenario's name; empty if `isrlab replay NAME` would run something else.
     name: String,
     /// The scenario's TOML; empty for a built-in scenario, which the page opens by its name.
@@ -37,14 +37,14 @@ pub struct Start {
     profiles: Vec<String>,
 }
 
-impl Start {
+impl OpeningScenario {
     /// Opens `scenario`. Its overrides become part of the text, so edits, links and saved files keep them.
     /// With `shows_all`, the page runs all selected profiles, and not only the first and the last.
     ///
     /// # Errors
     /// If there are too many profiles, or no single text describes the runs under all of them.
     pub fn of(scenario: &Scenario, shows_all: bool) -> Result<Self, LoadError> {
-        let mut start = Start::default();
+        let mut start = OpeningScenario::default();
         if shows_all {
             start.profiles = scenario
                 .selected()
@@ -72,7 +72,7 @@ impl Start {
 }
 
 /// Returns the HTML of the page.
-pub fn page(backend: Backend, start: &Start) -> String {
+pub fn page(backend: Backend, start: &OpeningScenario) -> String {
     // Each backend needs its own additions to the page's Content Security Policy.
     let (backend, extra_policy) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),

@@ -7,13 +7,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use isrlab_protocol::{Acks, IsrProfile};
-use isrlab_reports::figure::Span;
+use isrlab_reports::figure::Extent;
 use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, explain};
 use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails, describe_outage};
 use isrlab_runner::Plan;
 use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource, Scope};
-use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, Node};
+use isrlab_sim::spec::{ClusterSpec, FaultEffect, Impairment, Node};
 use serde::Serialize;
 
 use crate::frames::{DrawnNode, Frames};
@@ -39,7 +39,7 @@ pub(crate) struct Playback {
     /// Length of each interval of `traffic`.
     interval: f64,
     traffic: Vec<Traffic>,
-    controller_outages: Vec<Span>,
+    controller_outages: Vec<Extent>,
     link_states: Vec<LinkState>,
     losses: Vec<Loss>,
     /// The logs over time. Large clusters only keep those of the partitions with the most changes.
@@ -108,7 +108,7 @@ struct History {
     /// Each leader, with the time of its election.
     leaders: Vec<(f64, Option<i32>)>,
     stale_leaders: Vec<StaleLeader>,
-    outages: Vec<Outage>,
+    outages: Vec<UnwritableBand>,
     /// The ISR membership of each of [`Partition::brokers`] from each time on; `None` while it has no replica.
     isr: Vec<Vec<(f64, Option<bool>)>>,
 }
@@ -122,14 +122,14 @@ struct StaleLeader {
 serialize_as_array!(StaleLeader: from, until, broker);
 
 /// A period in which producers could not write to a partition.
-struct Outage {
+struct UnwritableBand {
     from: f64,
     until: f64,
     reason: String,
     /// Whether some producers could still write because of their `acks`.
     is_partial: bool,
 }
-serialize_as_array!(Outage: from, until, reason, is_partial);
+serialize_as_array!(UnwritableBand: from, until, reason, is_partial);
 
 /// An abnormal state of the links from one group of nodes to another.
 #[derive(Serialize)]
@@ -139,7 +139,7 @@ struct LinkState {
     both_ways: bool,
     state: LinkProblem,
     /// The periods in which the links have this state.
-    windows: Vec<Span>,
+    windows: Vec<Extent>,
 }
 
 #[derive(Serialize)]
@@ -152,7 +152,7 @@ enum LinkProblem {
 }
 
 /// Converts periods from nanoseconds to milliseconds.
-pub(crate) fn windows_ms<'a>(windows_ns: impl IntoIterator<Item = &'a (u64, u64)>) -> Vec<Span> {
+pub(crate) fn windows_ms<'a>(windows_ns: impl IntoIterator<Item = &'a (u64, u64)>) -> Vec<Extent> {
     windows_ns
         .into_iter()
         .map(|&(from, until)| (ms(from), ms(until)))
@@ -257,10 +257,10 @@ fn link_states(run: &RunDetails) -> Vec<LinkState> {
 }
 
 /// Returns the periods of controller failovers, and then the outages of the controller quorum.
-fn controller_outages(run: &RunDetails) -> Vec<Span> {
+fn controller_outages(run: &RunDetails) -> Vec<Extent> {
     let mut periods = Vec::new();
     for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
-        if matches!(fault.effect, Effect::Controller(..)) {
+        if matches!(fault.effect, FaultEffect::Controller(..)) {
             periods.extend(occurrences.iter().map(|occurrence| occurrence.period));
         }
     }
@@ -343,7 +343,7 @@ impl History {
                 .map(|&(at, is_in)| (ms(at), is_in))
                 .collect::<Vec<_>>()
         });
-        let outages = history.outages.iter().map(|outage| Outage {
+        let outages = history.outages.iter().map(|outage| UnwritableBand {
             from: ms(outage.from_ns),
             until: ms(outage.until_ns),
             reason: describe_outage(outage.reason),
@@ -399,10 +399,10 @@ impl LinkState {
     /// Returns the state that a fault causes; `None` if it does not affect links, or never occurred.
     fn of_fault(
         spec: &ClusterSpec,
-        effect: &Effect,
+        effect: &FaultEffect,
         occurrences: &[Occurrence],
     ) -> Option<LinkState> {
-        let Effect::Links {
+        let FaultEffect::Links {
             how: impairment, ..
         } = effect
         else {
@@ -438,7 +438,7 @@ impl LinkState {
     fn of_resource(
         spec: &ClusterSpec,
         resource: &Resource,
-        windows: Vec<Span>,
+        windows: Vec<Extent>,
     ) -> Option<LinkState> {
         if windows.is_empty() {
             return None;

@@ -7,7 +7,7 @@
 //!         held in all 6 seeds that were repeated with that
 //! ```
 
-use isrlab_runner::{Change, Check, Explanation, Remedy, SeedSample, Status, page_of};
+use isrlab_runner::{Check, Explanation, Remedy, RunDifference, SeedSample, Status, page_of};
 use isrlab_scenarios::{SettingValue, Untried};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
@@ -168,9 +168,9 @@ fn remedy(remedy: &Remedy) -> (Label, String) {
 }
 
 /// Names a change. For a setting, it also says where each value comes from.
-fn describe(change: &Change) -> String {
+fn describe(change: &RunDifference) -> String {
     match change {
-        Change::Setting {
+        RunDifference::Setting {
             key,
             from,
             to,
@@ -187,12 +187,12 @@ fn describe(change: &Change) -> String {
                 None => format!("the default of {key} instead of {yours}"),
             }
         }
-        Change::WithoutOverride { key, from } => {
+        RunDifference::WithoutOverride { key, from } => {
             format!("leaving out {key}={} ({})", from.text, origin(from))
         }
-        Change::WithoutRule(name) => format!("Kafka without the rule {name}"),
-        Change::WithoutDefect(name) => format!("Kafka without the defect {name}"),
-        Change::Fixes { bugs, fixed } => {
+        RunDifference::WithoutRule(name) => format!("Kafka without the rule {name}"),
+        RunDifference::WithoutDefect(name) => format!("Kafka without the defect {name}"),
+        RunDifference::Fixes { bugs, fixed } => {
             let pages = bugs
                 .iter()
                 .map(|&bug| format!("{bug} ({})", page_of(Cause::Defect(bug))));
@@ -230,15 +230,19 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
     let mut others = Vec::new();
     for change in &explanation.fails_with {
         match change {
-            Change::Setting {
+            RunDifference::Setting {
                 key,
                 is_lowered: true,
                 ..
             } => others.push(format!("lowering {key}")),
-            Change::Setting { key, .. } | Change::WithoutOverride { key, .. } => keys.push(key),
-            Change::WithoutRule(name) => others.push(format!("removing the rule {name}")),
-            Change::WithoutDefect(name) => others.push(format!("removing the defect {name}")),
-            Change::Fixes { .. } => {
+            RunDifference::Setting { key, .. } | RunDifference::WithoutOverride { key, .. } => {
+                keys.push(key)
+            }
+            RunDifference::WithoutRule(name) => others.push(format!("removing the rule {name}")),
+            RunDifference::WithoutDefect(name) => {
+                others.push(format!("removing the defect {name}"))
+            }
+            RunDifference::Fixes { .. } => {
                 others.push("fixing the bugs of Kafka that may have occurred".to_owned())
             }
         }

@@ -9,7 +9,7 @@ use itertools::Itertools;
 use num_traits::AsPrimitive;
 
 /// One of the formatting functions of this module.
-pub(crate) type Format = fn(f64) -> String;
+pub(crate) type FormatFn = fn(f64) -> String;
 
 const SECOND_MS: f64 = 1_000.0;
 const MINUTE_MS: f64 = 60_000.0;

@@ -5,22 +5,22 @@
 
 use isrlab_sim::engine::SimDuration;
 
-/// The role of a [`Part`].
+/// The role of a [`ProsePart`].
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Kind {
+pub(crate) enum ProseKind {
     Paragraph,
     Bullet,
     Step,
 }
 
 /// A paragraph, or an entry of a list.
-pub(crate) struct Part {
-    pub kind: Kind,
+pub(crate) struct ProsePart {
+    pub kind: ProseKind,
     /// The lines as they were written, with the bullet or the number.
     pub text: String,
 }
 
-impl Part {
+impl ProsePart {
     /// Returns the number that the author gave to a step.
     pub(crate) fn number(&self) -> Option<u32> {
         numbered(&self.text).map(|(number, _)| number)
@@ -36,8 +36,8 @@ impl Part {
 }
 
 /// Splits paragraphs at their bullets and steps.
-pub(crate) fn parts(paragraphs: &[&str]) -> Vec<Part> {
-    let mut parts: Vec<Part> = Vec::new();
+pub(crate) fn parts(paragraphs: &[&str]) -> Vec<ProsePart> {
+    let mut parts: Vec<ProsePart> = Vec::new();
     for paragraph in paragraphs {
         for (index, line) in paragraph.lines().enumerate() {
             let kind = kind_of(line);
@@ -45,7 +45,7 @@ pub(crate) fn parts(paragraphs: &[&str]) -> Vec<Part> {
                 Some(part) if index > 0 && continues(part, kind) => {
                     part.text += &format!("\n{line}");
                 }
-                _ => parts.push(Part {
+                _ => parts.push(ProsePart {
                     kind,
                     text: line.to_owned(),
                 }),
@@ -56,22 +56,22 @@ pub(crate) fn parts(paragraphs: &[&str]) -> Vec<Part> {
 }
 
 /// Whether the next line of a paragraph, which looks like this `kind`, belongs to the `part` above it.
-fn continues(part: &Part, kind: Kind) -> bool {
+fn continues(part: &ProsePart, kind: ProseKind) -> bool {
     match kind {
-        Kind::Paragraph => true,
-        Kind::Bullet => false,
+        ProseKind::Paragraph => true,
+        ProseKind::Bullet => false,
         // A wrapped sentence can end with a number on the next line, as in "broker\n2. It leads."
-        Kind::Step => part.number().is_none() && !part.text.trim_end().ends_with(['.', ':']),
+        ProseKind::Step => part.number().is_none() && !part.text.trim_end().ends_with(['.', ':']),
     }
 }
 
-fn kind_of(line: &str) -> Kind {
+fn kind_of(line: &str) -> ProseKind {
     if line.starts_with("- ") {
-        Kind::Bullet
+        ProseKind::Bullet
     } else if numbered(line).is_some() || starts_with_time(line) {
-        Kind::Step
+        ProseKind::Step
     } else {
-        Kind::Paragraph
+        ProseKind::Paragraph
     }
 }
 

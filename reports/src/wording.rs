@@ -7,10 +7,10 @@ use isrlab_protocol::TimeMs;
 use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
-use isrlab_runner::estimates::Interval;
+use isrlab_runner::estimates::ConfidenceInterval;
 use isrlab_runner::{Check, CheckKind, Measurement, Policy, Side, Statistic, Status, Violation};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::summary::metric::{OverSeeds, Unit};
+use isrlab_sim::summary::metric::{MetricUnit, OverSeeds};
 
 use itertools::Itertools;
 
@@ -50,10 +50,10 @@ pub(crate) fn is_maximum(statistic: Statistic) -> bool {
 /// Formats a value of a metric.
 pub(crate) fn value(statistic: Statistic, value: f64) -> String {
     match statistic.metric().map(|metric| metric.unit) {
-        Some(Unit::Moment) => human::moment(value),
-        Some(Unit::Milliseconds) => human::duration(value),
-        Some(Unit::Bytes) => human::bytes(value),
-        Some(Unit::Count | Unit::PerSecond) => human::count(value),
+        Some(MetricUnit::Moment) => human::moment(value),
+        Some(MetricUnit::Milliseconds) => human::duration(value),
+        Some(MetricUnit::Bytes) => human::bytes(value),
+        Some(MetricUnit::Count | MetricUnit::PerSecond) => human::count(value),
         None => human::share(value),
     }
 }
@@ -61,7 +61,7 @@ pub(crate) fn value(statistic: Statistic, value: f64) -> String {
 /// Formats a value of a metric for a table or a sentence. Unlike on an axis, times all have the same precision.
 pub(crate) fn measured(statistic: Statistic, number: f64) -> String {
     match statistic.metric().map(|metric| metric.unit) {
-        Some(Unit::Moment | Unit::Milliseconds) => human::measured(number),
+        Some(MetricUnit::Moment | MetricUnit::Milliseconds) => human::measured(number),
         _ => value(statistic, number),
     }
 }
@@ -194,11 +194,11 @@ fn rounded(
         statistic.metric().map(|metric| metric.unit),
         mean.abs().max(margin),
     ) {
-        (Some(Unit::Moment | Unit::Milliseconds), 1e3..) => (1e3, " s"),
-        (Some(Unit::Moment | Unit::Milliseconds), _) => (1.0, " ms"),
-        (Some(Unit::Bytes), 1e6..) => (1e6, " MB"),
-        (Some(Unit::Bytes), _) => (1.0, " B"),
-        (Some(Unit::Count | Unit::PerSecond), _) => (1.0, ""),
+        (Some(MetricUnit::Moment | MetricUnit::Milliseconds), 1e3..) => (1e3, " s"),
+        (Some(MetricUnit::Moment | MetricUnit::Milliseconds), _) => (1.0, " ms"),
+        (Some(MetricUnit::Bytes), 1e6..) => (1e6, " MB"),
+        (Some(MetricUnit::Bytes), _) => (1.0, " B"),
+        (Some(MetricUnit::Count | MetricUnit::PerSecond), _) => (1.0, ""),
         (None, _) => (0.01, " points"),
     };
     let mean = mean / size;
@@ -220,7 +220,11 @@ fn rounded(
 }
 
 /// Formats a mean difference with its sign: `+1.2 ± 0.5 s`.
-pub(crate) fn difference(statistic: Statistic, mean: f64, interval: Option<Interval>) -> String {
+pub(crate) fn difference(
+    statistic: Statistic,
+    mean: f64,
+    interval: Option<ConfidenceInterval>,
+) -> String {
     let margin = interval.map_or(0.0, |interval| (interval.high - interval.low) / 2.0);
     if mean == 0.0 && margin == 0.0 {
         return "0".to_owned();
@@ -277,7 +281,7 @@ fn verb(check: &Check) -> &'static str {
 
 /// Returns the words before the time of a violation. Two properties are checked later than they fail.
 pub(crate) fn time_label(check: &Check) -> &'static str {
-    if check.is(Property::LogsAgree) || check.is(Property::Recovers) {
+    if check.is(Property::NoDivergence) || check.is(Property::Recovers) {
         "found at"
     } else {
         "first at"
@@ -346,7 +350,7 @@ fn with_rounded_times(text: &str) -> String {
 }
 
 /// Says where and when a violation first occurred: `3 records in orders-0, first at 20.00 s`.
-fn occurrence(check: &Check, violation: &Violation, format_time: human::Format) -> String {
+fn occurrence(check: &Check, violation: &Violation, format_time: human::FormatFn) -> String {
     let mut text = String::new();
     if violation.records > 0 {
         text += &format!("{} in ", human::counted(violation.records, "record"));

@@ -2,7 +2,7 @@
 //!
 //! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run`] does one run, and returns its metrics
 //! and [`Check`]s. [`Parts`] does all runs of a plan, on threads or on [`dask`], and saves them so that a repeated
-//! command continues. [`Results`] adds them up, for a replay, a sweep and a search ([`fuzz`]) alike.
+//! command continues. [`PlanResults`] adds them up, for a replay, a sweep and a search ([`fuzz`]) alike.
 //!
 //! Results do not depend on threads, workers or interrupts. Memory does not grow with the number of seeds.
 
@@ -14,14 +14,14 @@ mod search;
 mod verdicts;
 
 pub use error::RunError;
-pub use execution::comparison::Comparison;
-pub use execution::control::{ClassicsProgress, Control, Progress, parallel};
+pub use execution::comparison::ProfileComparison;
+pub use execution::control::{ClassicsProgress, Control, PlanProgress, parallel};
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
-pub use execution::real::{Reproduction, Row};
-pub use execution::results::{CellResult, Results};
+pub use execution::real::{PredictionRow, Reproduction};
+pub use execution::results::{CellResult, PlanResults};
 pub use execution::run::{
-    FormulaRecord, ProducerRecord, Run, RunRecord, Sampling, run, run_unobserved, simulate,
+    FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
 };
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
@@ -32,7 +32,7 @@ pub use verdicts::check::{
     RunDigest, Side, Status, Strictness, Violation,
 };
 pub use verdicts::check_id::{CheckId, CheckKind, Fact};
-pub use verdicts::explanation::{Change, Explanation, Remedy, SeedSample, Spread, page_of};
+pub use verdicts::explanation::{Explanation, Remedy, RunDifference, SeedSample, Spread, page_of};
 pub use verdicts::finding::Finding;
 pub use verdicts::gate::Gate;
 pub use verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};

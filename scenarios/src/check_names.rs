@@ -42,7 +42,7 @@ pub struct CheckNames<'a> {
 
 /// The error for a name that is not among the [`CheckNames`].
 #[derive(Clone, Debug)]
-pub struct UnknownName {
+pub struct UnknownCheckName {
     /// Quotes the name.
     pub message: String,
     /// Suggests a similar name.
@@ -80,7 +80,7 @@ impl<'a> CheckNames<'a> {
     ///
     /// # Errors
     /// Unless it is a property or an invariant.
-    pub fn check_property(&self, name: &str) -> Result<(), UnknownName> {
+    pub fn check_property(&self, name: &str) -> Result<(), UnknownCheckName> {
         require_among(name, &self.properties, || self.accepted_properties())
     }
 
@@ -88,7 +88,7 @@ impl<'a> CheckNames<'a> {
     ///
     /// # Errors
     /// If no violation or unused setting can have the name.
-    pub fn check_allowed(&self, name: &str) -> Result<(), UnknownName> {
+    pub fn check_allowed(&self, name: &str) -> Result<(), UnknownCheckName> {
         let is_producer = name.strip_prefix("producer.").is_some_and(|rest| {
             let (table, part) = rest.rsplit_once('.').unwrap_or_default();
             let is_part = [COLUMNS, ROWS].contains(&part) && self.producers.contains(&table);
@@ -155,11 +155,11 @@ fn require_among(
     name: &str,
     names: &[&str],
     accepted: impl Fn() -> String,
-) -> Result<(), UnknownName> {
+) -> Result<(), UnknownCheckName> {
     if names.contains(&name) {
         return Ok(());
     }
-    Err(UnknownName {
+    Err(UnknownCheckName {
         message: format!("\"{}\" is not an accepted name", excerpt(name)),
         help: did_you_mean(name, names.iter().copied()),
         accepted: accepted(),

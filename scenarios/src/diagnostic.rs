@@ -6,7 +6,7 @@
 use std::fmt;
 use std::ops::{Deref, Range};
 
-use crate::source::{Position, Snippet, Sources, Span};
+use crate::source::{Position, Snippet, SourceSpan, Sources};
 
 /// The first mistake found in a scenario. Dereferences to its [`Diagnostic`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -104,14 +104,18 @@ impl fmt::Display for Diagnostic {
 /// A mistake whose span has not been resolved to a file, line and column yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Problem {
-    span: Span,
+    span: SourceSpan,
     /// The content of the string at `span`, and the part of it that is wrong.
     part: Option<(String, Range<usize>)>,
     diagnostic: Box<Diagnostic>,
 }
 
 impl Problem {
-    pub(crate) fn new(span: Span, key: impl Into<String>, message: impl Into<String>) -> Self {
+    pub(crate) fn new(
+        span: SourceSpan,
+        key: impl Into<String>,
+        message: impl Into<String>,
+    ) -> Self {
         let diagnostic = Diagnostic {
             key: key.into(),
             message: message.into(),
@@ -131,7 +135,7 @@ impl Problem {
     }
 
     /// Moves the position, and keeps the key.
-    pub(crate) fn moved_to(mut self, span: Span) -> Self {
+    pub(crate) fn moved_to(mut self, span: SourceSpan) -> Self {
         self.span = span;
         self
     }

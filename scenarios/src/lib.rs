@@ -46,9 +46,11 @@ mod versions;
 pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use changes::{ByDefault, Changes, key_value};
-pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownName};
+pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownCheckName};
 pub use diagnostic::{Diagnostic, LoadError};
-pub use expect::{Expectation, ExpectationObserver, Margin, Measurement, Side, Status, Verdict};
+pub use expect::{
+    Expectation, ExpectationObserver, ExpectationResult, Margin, Measurement, Side, Status,
+};
 pub use expression::Comparison;
 pub use file_kind::FileKind;
 pub use import::UnusedSetting;

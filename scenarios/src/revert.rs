@@ -168,16 +168,16 @@ impl<'a> Reversals<'a> {
 }
 
 /// A key that a scenario sets.
-pub(crate) struct Entry {
+pub(crate) struct ScenarioKey {
     pub path: TableKey,
     pub value: SettingValue,
     /// The index of the layer that has the value.
     pub layer: usize,
 }
 
-impl Entry {
+impl ScenarioKey {
     /// Whether the user set both at once, or wrote the same into several tables of one file.
-    fn belongs_with(&self, other: &Entry) -> bool {
+    fn belongs_with(&self, other: &ScenarioKey) -> bool {
         // A line of a settings file becomes one layer for each client.
         let has_same_source = self.layer == other.layer || self.value.place == other.value.place;
         has_same_source
@@ -200,7 +200,7 @@ impl Scenario {
     ) -> impl Iterator<Item = Result<Reversal, Untried>> + 'a {
         let entries = self.users_entries();
         let layers_with_entries = entries.iter().map(|entry| entry.layer).collect_vec();
-        let mut groups: Vec<Vec<Entry>> = Vec::new();
+        let mut groups: Vec<Vec<ScenarioKey>> = Vec::new();
         for entry in entries {
             match groups
                 .iter_mut()
@@ -250,7 +250,7 @@ impl Scenario {
     /// Removes the values of one setting, layer by layer.
     fn reversals_of(
         &self,
-        mut entries: Vec<Entry>,
+        mut entries: Vec<ScenarioKey>,
         profile: &Profile,
     ) -> Vec<Result<Reversal, Untried>> {
         let paths: Vec<_> = entries.iter().map(|entry| entry.path.clone()).collect();
@@ -327,7 +327,7 @@ impl Scenario {
     }
 
     /// Loads the scenario without these values.
-    fn without(&self, entries: &[Entry]) -> Result<Scenario, LoadError> {
+    fn without(&self, entries: &[ScenarioKey]) -> Result<Scenario, LoadError> {
         let mut layers = Vec::new();
         for (index, layer) in self.layers().iter().enumerate() {
             let own = entries.iter().filter(|entry| entry.layer == index);
@@ -340,7 +340,7 @@ impl Scenario {
     }
 
     /// Returns the settings that the user wrote.
-    pub(crate) fn users_entries(&self) -> Vec<Entry> {
+    pub(crate) fn users_entries(&self) -> Vec<ScenarioKey> {
         let mut entries = self.entries();
         entries.retain(|entry| match self.layers()[entry.layer].kind {
             LayerKind::BuiltIn => false,
@@ -351,7 +351,7 @@ impl Scenario {
     }
 
     /// Returns each key of the [`SECTIONS`] with the value that takes effect.
-    pub(crate) fn entries(&self) -> Vec<Entry> {
+    pub(crate) fn entries(&self) -> Vec<ScenarioKey> {
         let sources = &self.input.sources;
         let mut entries = Vec::new();
         // Values that a program has built have no layers to undo.
@@ -376,7 +376,7 @@ impl Scenario {
                         Some(position) => format!("{origin}:{}", position.line),
                         None => origin.to_owned(),
                     };
-                    entries.push(Entry {
+                    entries.push(ScenarioKey {
                         path: TableKey {
                             section,
                             table: name.clone(),
@@ -407,7 +407,7 @@ impl Scenario {
     fn value_of(
         &self,
         path: &TableKey,
-        entries: &[Entry],
+        entries: &[ScenarioKey],
         cluster: &ClusterSpec,
     ) -> Option<SettingValue> {
         let inherits = ["broker", "topic"].contains(&path.section);

@@ -21,7 +21,7 @@ use crate::import::{
 };
 use crate::layer::{Layer, LayerKind, TableKey};
 use crate::many_sends;
-use crate::revert::{Entry, display_key, is_default_of};
+use crate::revert::{ScenarioKey, display_key, is_default_of};
 use crate::scenario::Scenario;
 use crate::schema::SchemaNode;
 use crate::sweep::Axis;
@@ -164,7 +164,7 @@ impl Scenario {
     }
 
     /// Returns a clause if every selected profile ignores a setting of brokers or topics, and simulates another value.
-    fn ignored_by_brokers(&self, entry: &Entry) -> Option<String> {
+    fn ignored_by_brokers(&self, entry: &ScenarioKey) -> Option<String> {
         let name = &entry.path.key;
         let profiles = self.selected();
         let is_for_brokers = ["settings", "topic"].contains(&entry.path.section);
@@ -176,7 +176,7 @@ impl Scenario {
     }
 
     /// Returns a clause if a client lacks a setting under every selected profile, and the value is not the default.
-    fn ignored_by_client(&self, entry: &Entry) -> Option<String> {
+    fn ignored_by_client(&self, entry: &ScenarioKey) -> Option<String> {
         let TableKey {
             section,
             table,
@@ -240,7 +240,7 @@ impl Scenario {
 
     /// Whether an override of a key of `[settings]` is certain to change nothing: all selected profiles ignore the key, or
     /// they have this default and the scenario has no other value.
-    pub(crate) fn is_idle(&self, layer: &Layer, own_entries: &[Entry]) -> bool {
+    pub(crate) fn is_idle(&self, layer: &Layer, own_entries: &[ScenarioKey]) -> bool {
         let Some((name, value)) = layer.text().split_once('=') else {
             return false;
         };
@@ -271,7 +271,7 @@ impl Scenario {
         });
 
         let mut notes = Vec::new();
-        for Entry { path, value, .. } in replaced {
+        for ScenarioKey { path, value, .. } in replaced {
             let own_key = display_key(std::slice::from_ref(&path));
             // In a built-in scenario, a setting of brokers also replaces the values of topics.
             let is_inherited = |key| path.section == "topic" && is_default_of(key, &path.key);

@@ -8,13 +8,13 @@ use std::path::Path;
 use isrlab_protocol::formula::{Formula, LagInput};
 use isrlab_protocol::membership::Clause;
 use isrlab_sim::spec::FaultSpec;
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use itertools::Itertools;
 use serde::de::DeserializeOwned;
 
 use crate::build::rules;
 use crate::diagnostic::{LoadError, Problem};
-use crate::document::{Document, Location, rule_name};
+use crate::document::{Location, ScenarioDocument, rule_name};
 use crate::file::{self, Rule, ScenarioFile};
 use crate::file_kind::FileKind;
 use crate::layer::{Layer, LayerKind};
@@ -143,7 +143,7 @@ pub struct InvariantFile {
     /// The tables as written; at least one.
     pub tables: Vec<file::Invariant>,
     /// The parsed form of each of the `tables`.
-    pub invariants: Vec<Invariant>,
+    pub invariants: Vec<InvariantSpec>,
 }
 
 impl InvariantFile {
@@ -206,7 +206,7 @@ fn read<File: DeserializeOwned, T>(
 ) -> Result<T, LoadError> {
     // The text is checked alone. As a scenario's layer it becomes the top level, instead of being merged into one.
     let sources = Sources(vec![Layer::scenario(origin, text)]);
-    Document::read(&sources, schema)
+    ScenarioDocument::read(&sources, schema)
         .and_then(|document| check(document.file, document.root))
         .map_err(|problem| problem.resolve(&sources))
 }

@@ -11,9 +11,9 @@ use isrlab_protocol::formula::OwnFormula;
 use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::Cause;
-use isrlab_sim::history::Violation;
+use isrlab_sim::history::PartitionViolation;
 use isrlab_sim::spec::ClusterSpec;
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::summary::{MetricId, RunSummary, Subset};
 use itertools::Itertools;
 
@@ -21,8 +21,8 @@ use crate::build::rules::{self, OwnRule, ProfileError};
 use crate::build::{Blueprint, InputFile, InputFiles, Origin, check_formula_names, supported};
 use crate::check_names::CheckNames;
 use crate::diagnostic::{LoadError, Problem};
-use crate::document::Document;
-use crate::expect::{Check, Expectation, ExpectationObserver, Verdict};
+use crate::document::ScenarioDocument;
+use crate::expect::{Expectation, ExpectationObserver, ExpectationResult, ExpectationTest};
 use crate::file::ScenarioFile;
 use crate::file_kind::FileKind;
 use crate::import::{Properties, UnusedSetting};
@@ -93,7 +93,7 @@ impl Selection {
 /// they were added.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    pub(crate) input: Input,
+    pub(crate) input: ScenarioInput,
     /// The warnings that arose while the layers were merged.
     pub(crate) load_notes: Vec<String>,
     /// The overrides that have no effect, because the file has a more specific value that takes precedence.
@@ -110,7 +110,7 @@ pub struct Scenario {
 
 /// Everything that is needed to load a scenario again with other layers.
 #[derive(Clone, Debug)]
-pub(crate) struct Input {
+pub(crate) struct ScenarioInput {
     pub sources: Sources,
     /// The only layer of a scenario from [`Scenario::with_file`], which has no text in `sources`. The layer's TOML is
     /// generated when it is first needed. `None` for other scenarios.
@@ -258,14 +258,14 @@ impl Scenario {
     /// # Errors
     /// If `file` has a mistake. The error has its key, but no position.
     pub fn with_file(&self, file: ScenarioFile) -> Result<Scenario, LoadError> {
-        let input = Input {
+        let input = ScenarioInput {
             generated_layer: Some(OnceLock::new()),
-            ..Input::new(
+            ..ScenarioInput::new(
                 Layer::scenario(self.origin(), ""),
                 self.input.inputs.clone(),
             )
         };
-        let document = Document::check(file.to_value()?, None, SchemaNode::root());
+        let document = ScenarioDocument::check(file.to_value()?, None, SchemaNode::root());
         input.build(document, Origin::File)
     }
 
@@ -320,7 +320,7 @@ impl Scenario {
     }
 
     /// Returns the invariants that are checked in runs under `profile`.
-    pub fn invariants_under(&self, profile: &Profile) -> Vec<Invariant> {
+    pub fn invariants_under(&self, profile: &Profile) -> Vec<InvariantSpec> {
         self.blueprint.invariants_under(profile)
     }
 
@@ -599,7 +599,7 @@ impl Scenario {
         } else {
             Origin::File
         };
-        let input = Input {
+        let input = ScenarioInput {
             sources: Sources(layers),
             generated_layer: None,
             ..self.input.clone()
@@ -823,8 +823,13 @@ impl Scenario {
     ///
     /// - A violation that a setting such as `acks=1` allows (`allowed_by`) does not excuse a broken guarantee.
     /// - A violation of `candidates-complete` only shows a risk of data loss, so it excuses no other violation.
-    pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
-        let is_expected = |violation: &Violation| {
+    pub fn expects(
+        &self,
+        profile: &Profile,
+        violation: &PartitionViolation,
+        summary: &RunSummary,
+    ) -> bool {
+        let is_expected = |violation: &PartitionViolation| {
             self.in_force(profile, summary)
                 .any(|expectation| expectation.expects(violation))
         };
@@ -835,7 +840,7 @@ impl Scenario {
             return false;
         }
 
-        let implies = |other: &Violation| {
+        let implies = |other: &PartitionViolation| {
             other.cause == violation.cause
                 && other.property != Property::CandidatesComplete
                 && (other.allowed_by.is_none() || violation.allowed_by.is_some())
@@ -848,7 +853,12 @@ impl Scenario {
     }
 
     /// Whether a setting such as `acks=1` allows `violation`, and the scenario expects to lose the affected records.
-    fn expects_loss(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
+    fn expects_loss(
+        &self,
+        profile: &Profile,
+        violation: &PartitionViolation,
+        summary: &RunSummary,
+    ) -> bool {
         if violation.allowed_by.is_none() {
             return false;
         }
@@ -879,14 +889,16 @@ impl Scenario {
     /// Whether the scenario expects this run to violate the invariant `name`. See [`Scenario::expects`].
     pub fn expects_invariant(&self, profile: &Profile, name: &str, summary: &RunSummary) -> bool {
         self.in_force(profile, summary)
-            .any(|expectation| matches!(&expectation.check, Check::ViolatesInvariant(invariant) if invariant == name))
+            .any(|expectation| matches!(&expectation.check, ExpectationTest::ViolatesInvariant(invariant) if invariant == name))
     }
 
     /// Whether an expectation says that records fail in this run, as `records_failed >= 1` does.
     pub fn expects_failed_records(&self, profile: &Profile, summary: &RunSummary) -> bool {
         self.in_force(profile, summary)
             .any(|expectation| match &expectation.check {
-                Check::Metrics { condition, .. } => condition.requires_any(MetricId::FAILURES),
+                ExpectationTest::Metrics { condition, .. } => {
+                    condition.requires_any(MetricId::FAILURES)
+                }
                 _ => false,
             })
     }
@@ -897,7 +909,7 @@ impl Scenario {
         self.in_force(profile, summary)
             .filter(|expectation| expectation.applies_to(profile))
             .find_map(|expectation| match &expectation.check {
-                Check::Metrics {
+                ExpectationTest::Metrics {
                     condition,
                     subset: None,
                 } => condition.rising_metric(summary),
@@ -911,7 +923,7 @@ impl Scenario {
         profile: &Profile,
         observer: &ExpectationObserver,
         summary: &RunSummary,
-    ) -> Vec<Verdict> {
+    ) -> Vec<ExpectationResult> {
         let applying = self
             .expectations()
             .iter()
@@ -949,12 +961,12 @@ fn load_layer(first: Layer, inputs: InputFiles) -> Result<Scenario, LoadError> {
     } else {
         Origin::File
     };
-    Input::new(first, inputs).load(origin)
+    ScenarioInput::new(first, inputs).load(origin)
 }
 
-impl Input {
+impl ScenarioInput {
     fn new(first: Layer, inputs: InputFiles) -> Self {
-        Input {
+        ScenarioInput {
             sources: Sources(vec![first]),
             generated_layer: None,
             inputs,
@@ -979,17 +991,17 @@ impl Input {
     }
 
     fn load(self, origin: Origin<'_>) -> Result<Scenario, LoadError> {
-        let document = Document::read(&self.sources, SchemaNode::root());
+        let document = ScenarioDocument::read(&self.sources, SchemaNode::root());
         self.build(document, origin)
     }
 
     /// Resolves the names and defaults of a document, and checks its cluster under each selected profile.
     fn build(
         mut self,
-        document: Result<Document<ScenarioFile>, Problem>,
+        document: Result<ScenarioDocument<ScenarioFile>, Problem>,
         origin: Origin<'_>,
     ) -> Result<Scenario, LoadError> {
-        let Document {
+        let ScenarioDocument {
             file,
             root,
             notes,

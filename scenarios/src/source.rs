@@ -2,7 +2,7 @@
 //!
 //! All layers (files and overrides) share one range of byte offsets, as if their texts were joined with one byte
 //! between them. After a file of 100 bytes, the next file starts at 101. Overrides start at [`OVERRIDES_START`].
-//! So a [`Span`] alone identifies both a layer and a position in it.
+//! So a [`SourceSpan`] alone identifies both a layer and a position in it.
 
 use std::ops::Range;
 
@@ -42,18 +42,18 @@ pub struct Snippet {
 
 /// A byte range of the [`Sources`]. Spans sort in the order of their layers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Span {
+pub(crate) struct SourceSpan {
     start: usize,
     end: usize,
 }
 
-impl From<Range<usize>> for Span {
+impl From<Range<usize>> for SourceSpan {
     fn from(Range { start, end }: Range<usize>) -> Self {
-        Span { start, end }
+        SourceSpan { start, end }
     }
 }
 
-impl Span {
+impl SourceSpan {
     pub(crate) fn is_override(self) -> bool {
         self.start >= OVERRIDES_START
     }
@@ -84,24 +84,24 @@ impl Sources {
     }
 
     /// Returns the start offset and the layer that contain a span.
-    fn find(&self, span: Span) -> (usize, &Layer) {
+    fn find(&self, span: SourceSpan) -> (usize, &Layer) {
         let before = self.iter().take_while(|(start, _)| *start <= span.start);
         before.last().expect("the first layer starts at 0")
     }
 
-    pub(crate) fn layer(&self, span: Span) -> &Layer {
+    pub(crate) fn layer(&self, span: SourceSpan) -> &Layer {
         let (_, layer) = self.find(span);
         layer
     }
 
     /// Returns the index of the layer that contains a span.
-    pub(crate) fn index_of(&self, span: Span) -> usize {
+    pub(crate) fn index_of(&self, span: SourceSpan) -> usize {
         let before = self.iter().take_while(|(start, _)| *start <= span.start);
         before.count() - 1
     }
 
     /// Returns the text that contains a span, and the span's range in it.
-    fn locate(&self, span: Span) -> (&str, Range<usize>) {
+    fn locate(&self, span: SourceSpan) -> (&str, Range<usize>) {
         let (start, layer) = self.find(span);
         let index = |offset| layer.text().floor_char_boundary(offset - start);
         (
@@ -110,14 +110,19 @@ impl Sources {
         )
     }
 
-    pub(crate) fn text_of(&self, span: Span) -> &str {
+    pub(crate) fn text_of(&self, span: SourceSpan) -> &str {
         let (text, range) = self.locate(span);
         &text[range]
     }
 
     /// Returns the span of a `range` of `content`, the string that is written at `span`.
     /// Returns all of `span` if the range cannot be found there.
-    pub(crate) fn narrow(&self, span: Span, content: &str, range: Range<usize>) -> Span {
+    pub(crate) fn narrow(
+        &self,
+        span: SourceSpan,
+        content: &str,
+        range: Range<usize>,
+    ) -> SourceSpan {
         let last_index = content.len().saturating_sub(1);
         let first_marked = range.start.min(last_index);
 
@@ -129,20 +134,20 @@ impl Sources {
             };
             if index >= first_marked {
                 let start = span.start + offset;
-                return Span::from(start..start + range.len());
+                return SourceSpan::from(start..start + range.len());
             }
         }
         span
     }
 
     /// Returns the line and column at which a span starts in its file; `None` in an override.
-    pub(crate) fn position(&self, span: Span) -> Option<Position> {
+    pub(crate) fn position(&self, span: SourceSpan) -> Option<Position> {
         let (text, range) = self.locate(span);
         (!span.is_override()).then(|| position(text.as_bytes(), range.start))
     }
 
     /// Returns the line in which a span starts; `None` if it may hold a secret.
-    pub(crate) fn snippet(&self, span: Span) -> Option<Snippet> {
+    pub(crate) fn snippet(&self, span: SourceSpan) -> Option<Snippet> {
         let (text, Range { start, end }) = self.locate(span);
         let line_start = text[..start].rfind('\n').map_or(0, |at| at + 1);
         let line_end = text[start..].find('\n').map_or(text.len(), |at| start + at);
@@ -202,7 +207,7 @@ mod tests {
     #[test]
     fn snippets_mark_the_place_and_stay_in_their_line() {
         let sources = Sources(vec![Layer::scenario("f", "a = 1\r\n\tkey = [\n1]\n")]);
-        let snippet = sources.snippet(Span::from(14..18)).unwrap();
+        let snippet = sources.snippet(SourceSpan::from(14..18)).unwrap();
         assert_eq!(
             snippet,
             Snippet {
@@ -211,7 +216,7 @@ mod tests {
                 width: 1
             }
         );
-        let end = sources.snippet(Span::from(99..120)).unwrap();
+        let end = sources.snippet(SourceSpan::from(99..120)).unwrap();
         assert_eq!(
             end,
             Snippet {
@@ -226,7 +231,7 @@ mod tests {
     fn long_lines_are_cut_around_the_place() {
         let text = format!("{}x{}", "é".repeat(5_000), "é".repeat(5_000));
         let sources = Sources(vec![Layer::scenario("f", &text)]);
-        let snippet = sources.snippet(Span::from(10_000..10_001)).unwrap();
+        let snippet = sources.snippet(SourceSpan::from(10_000..10_001)).unwrap();
         assert_eq!(snippet.text.chars().count(), SNIPPET_CHARS_MAX);
         assert_eq!(snippet.text.chars().nth(snippet.before), Some('x'));
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use crate::engine::SimDuration;
 use crate::event::{Cause, PartitionIndex};
-use crate::history::{Findings, Recovery, Violation};
+use crate::history::{Findings, PartitionViolation, Recovery};
 use isrlab_protocol::profile::{Defect, Profile};
 use isrlab_protocol::properties::Property;
 
@@ -75,16 +75,16 @@ pub fn needed_fixes<E>(
 }
 
 /// What a run has found. The fields are those of [`Findings`].
-struct Results {
-    violations: Vec<Violation>,
+struct RunFindings {
+    violations: Vec<PartitionViolation>,
     recovery: Recovery,
     stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
     excused_partitions: Vec<PartitionIndex>,
 }
 
-impl Results {
+impl RunFindings {
     fn of(findings: &Findings) -> Self {
-        Results {
+        RunFindings {
             violations: findings.violations.clone(),
             recovery: findings.recovery,
             stalled_by: findings.stalled_by.clone(),
@@ -98,7 +98,10 @@ impl Results {
     }
 
     /// Returns the violations with the same partition, property and allowance as `original`.
-    fn violations_like(&self, original: &Violation) -> impl Iterator<Item = &Violation> {
+    fn violations_like(
+        &self,
+        original: &PartitionViolation,
+    ) -> impl Iterator<Item = &PartitionViolation> {
         self.violations.iter().filter(|other| {
             other.partition == original.partition
                 && other.property == original.property
@@ -107,7 +110,7 @@ impl Results {
     }
 
     /// Returns the bugs of `profile` that the events blame for a violation, the likeliest first.
-    fn suspects(&self, violation: &Violation, profile: &Profile) -> Vec<Defect> {
+    fn suspects(&self, violation: &PartitionViolation, profile: &Profile) -> Vec<Defect> {
         let causes = match self.stalled_by.get(&violation.partition) {
             Some(stalled_by) if violation.property == Property::Recovers => &stalled_by[..],
             _ => &[violation.cause],
@@ -117,7 +120,7 @@ impl Results {
     }
 
     /// Returns the fault or setting that does exactly the harm of `original` in this run.
-    fn same_harm(&self, original: &Violation) -> Option<Cause> {
+    fn same_harm(&self, original: &PartitionViolation) -> Option<Cause> {
         let same = self.violations_like(original).find(|other| {
             is_certain(other.cause) && other.at == original.at && other.records == original.records
         });
@@ -142,12 +145,12 @@ pub(crate) struct Original<'a> {
 struct Repetitions<'a, F> {
     original: Original<'a>,
     repeat: F,
-    done: Vec<(Profile, SimDuration, Option<Results>)>,
+    done: Vec<(Profile, SimDuration, Option<RunFindings>)>,
 }
 
 impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetitions<'_, F> {
     /// Returns the results under `profile` with a load of this length; `None` if they are not valid.
-    fn run(&mut self, profile: &Profile, duration: SimDuration) -> Result<Option<&Results>, E> {
+    fn run(&mut self, profile: &Profile, duration: SimDuration) -> Result<Option<&RunFindings>, E> {
         let earlier = self
             .done
             .iter()
@@ -157,7 +160,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
         }
 
         let findings = (self.repeat)(profile, duration)?;
-        let results = findings.as_ref().map(Results::of);
+        let results = findings.as_ref().map(RunFindings::of);
         let (.., results) = self.done.push_mut((profile.clone(), duration, results));
         Ok(results.as_ref())
     }
@@ -168,7 +171,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
     /// could mask a new one, and is added to `further`.
     fn retest(
         &mut self,
-        violation: &Violation,
+        violation: &PartitionViolation,
         suspects: &[Defect],
         fixed: &Profile,
         duration: SimDuration,
@@ -215,7 +218,7 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
     /// otherwise the further bugs that had to be fixed.
     fn try_fixes(
         &mut self,
-        violation: &Violation,
+        violation: &PartitionViolation,
         suspects: &[Defect],
         bugs: &[Defect],
     ) -> Result<Option<Vec<Defect>>, E> {
@@ -232,9 +235,9 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
     /// Returns the bugs without whose fixes a violation among the `first` results stays; none if no fix removes it.
     fn needed_bugs(
         &mut self,
-        violation: &Violation,
+        violation: &PartitionViolation,
         suspects: &[Defect],
-        first: &Results,
+        first: &RunFindings,
     ) -> Result<Vec<Defect>, E> {
         let Some(mut further) = self.try_fixes(violation, suspects, suspects)? else {
             return Ok(Vec::new());
@@ -259,7 +262,11 @@ impl<E, F: FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>> Repetiti
     }
 
     /// Returns the causes of one violation among the `first` results. Only a stall can have several.
-    fn causes(&mut self, violation: &Violation, first: &Results) -> Result<Vec<Cause>, E> {
+    fn causes(
+        &mut self,
+        violation: &PartitionViolation,
+        first: &RunFindings,
+    ) -> Result<Vec<Cause>, E> {
         let Original {
             profile, duration, ..
         } = self.original;
@@ -299,7 +306,7 @@ pub(crate) fn confirm_causes<E>(
     original: Original<'_>,
     repeat: impl FnMut(&Profile, SimDuration) -> Result<Option<Findings>, E>,
 ) -> Result<(), E> {
-    let first = Results::of(findings);
+    let first = RunFindings::of(findings);
     let mut repetitions = Repetitions {
         original,
         repeat,
@@ -326,11 +333,11 @@ mod tests {
     /// Losses, each as its cause, partition and number of records.
     type Run<'a> = &'a [(Cause, u32, u64)];
 
-    fn violations(run: Run<'_>) -> Vec<Violation> {
+    fn violations(run: Run<'_>) -> Vec<PartitionViolation> {
         run.iter()
-            .map(|&(cause, partition, records)| Violation {
+            .map(|&(cause, partition, records)| PartitionViolation {
                 broker: None,
-                property: Property::AcknowledgedIsKept,
+                property: Property::CommittedIsKept,
                 cause,
                 allowed_by: None,
                 at: SimTime::ZERO,
@@ -385,7 +392,7 @@ mod tests {
     /// Returns the findings of a run that does not recover.
     fn stalled(suspects: &[Cause]) -> Findings {
         Findings {
-            violations: vec![Violation {
+            violations: vec![PartitionViolation {
                 property: Property::Recovers,
                 ..violations(&[(Unknown, 0, 0)])[0]
             }],

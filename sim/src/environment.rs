@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
+use crate::engine::{RandomStream, Scheduler, SimDuration, SimTime};
 use crate::event::{Event, Observer};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Envelope, MessageId, Network, Peer};
@@ -20,8 +20,9 @@ use crate::view::LatestLeader;
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{
-    self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
-    Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal, Timer,
+    self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode,
+    DelayKind, Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal,
+    Timer,
 };
 use isrlab_protocol::{Offset, ProduceError, TimeMs};
 
@@ -39,7 +40,7 @@ pub(crate) struct Environment {
     pub leaders: Vec<LatestLeader>,
     pub monitor: Monitor,
     /// The random streams that decide the races of the controller, and of each consumer and member.
-    pub races: BTreeMap<NodeId, Stream>,
+    pub races: BTreeMap<NodeId, RandomStream>,
     /// The timestamps of records; `None` unless a topic has a timestamp policy.
     pub timestamps: Option<Box<Timestamps>>,
     /// Messages that are delivered as soon as the current handler returns.
@@ -394,10 +395,10 @@ impl Effects for NodeEffects<'_> {
         self.machine().occupy_handler(now)
     }
 
-    fn draw(&mut self, delay: Delay) -> SimDuration {
+    fn draw(&mut self, delay: DelayKind) -> SimDuration {
         let time = self.machine().draw(delay);
         // A voter in the broker's process can vote once that process has started.
-        if matches!(delay, Delay::Startup) && self.machine().has_voter() {
+        if matches!(delay, DelayKind::Startup) && self.machine().has_voter() {
             let at = self.now() + time;
             self.machine().votes_from = Some(at);
             self.environment

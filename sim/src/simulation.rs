@@ -9,8 +9,8 @@
 use crate::confirm::{Original, confirm_causes};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{NoObserver, Observer, PartitionIndex, Tee};
-use crate::history::{CheckerConfig, Findings, HistoryChecker, Outages, Violation};
-use crate::spec::invariant::Invariant;
+use crate::history::{CheckerConfig, Findings, HistoryChecker, Outages, PartitionViolation};
+use crate::spec::invariant::InvariantSpec;
 use crate::spec::{ClusterSpec, SpecError};
 use crate::summary::{CutShort, RunSummary};
 use crate::world::Cluster;
@@ -29,7 +29,7 @@ pub struct Simulation {
 #[error("this is a bug in isrlab: {violation}{}", .summary.history.repetition_note(", "))]
 pub struct SelfCheckFailure {
     /// The first self-check that failed.
-    violation: Violation,
+    violation: PartitionViolation,
     /// The totals of the run or repetition in which it failed.
     pub summary: RunSummary,
 }
@@ -154,7 +154,7 @@ impl Simulation {
 
         // The first run knew of no outage. Its results stand unless there was one.
         if end == RunEnd::Finished
-            && spec.invariants.iter().any(Invariant::reads_outages)
+            && spec.invariants.iter().any(InvariantSpec::reads_outages)
             && !outages.with_missed().longest().is_zero()
         {
             let mut repetition = Simulation::new(spec, self.seed).expect("it was valid before");

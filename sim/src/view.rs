@@ -9,7 +9,7 @@ use crate::hardware::machine::Machine;
 use crate::hardware::network::Network;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::node::{Broker, Config, Host, Replica};
-use isrlab_protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, TermId};
+use isrlab_protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, StintId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
 /// when it stops, so its state alone cannot tell.
@@ -26,7 +26,7 @@ pub(crate) struct LatestLeader {
 pub(crate) struct LeaderLog {
     start: Offset,
     offsets: LogOffsets,
-    term: TermId,
+    stint: StintId,
 }
 
 impl From<&Replica> for LeaderLog {
@@ -35,7 +35,7 @@ impl From<&Replica> for LeaderLog {
         LeaderLog {
             start: leader.log_start_offset(),
             offsets: leader.log(),
-            term: leader.term(),
+            stint: leader.stint(),
         }
     }
 }
@@ -123,10 +123,10 @@ impl<'a> View<'a> {
     pub(crate) fn follower_lag(&self, leader: LeaderLog, follower: &Replica) -> Offset {
         let end = leader.offsets.log_end_offset;
         let mut shared = follower.log().log_end_offset.min(end);
-        if leader.term != follower.term()
+        if leader.stint != follower.stint()
             && let Some(offsets) = self
                 .history
-                .difference(leader.term, follower.term(), shared)
+                .difference(leader.stint, follower.stint(), shared)
         {
             shared = offsets.start;
         }

@@ -10,8 +10,8 @@ use clap::builder::PossibleValuesParser;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
-use isrlab_models::check::{ModelFamily, Request};
-use isrlab_models::parameter::{Parameter, ParameterKind, Values};
+use isrlab_models::check::{CheckRequest, ModelFamily};
+use isrlab_models::parameter::{ModelParameter, ParameterKind, ParameterValues};
 use isrlab_models::{CHECKS, find_check};
 use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
@@ -119,17 +119,17 @@ pub(crate) struct Listen {
 #[derive(Clone, Debug)]
 pub(crate) struct ModelArgs<T> {
     pub check: &'static ModelFamily,
-    pub values: Values,
+    pub values: ParameterValues,
     pub options: T,
 }
 
 impl<T> ModelArgs<T> {
     /// Builds the request for the searches. Fails if a parameter cannot be resolved, such as an invalid rule file.
-    pub(crate) fn request(&self, options: &SearchOptions) -> Result<Request, RunError> {
+    pub(crate) fn request(&self, options: &SearchOptions) -> Result<CheckRequest, RunError> {
         let mut values = self.values.clone();
         values.resolve(print_selected).map_err(RunError::refused)?;
 
-        Ok(Request {
+        Ok(CheckRequest {
             values,
             limits: Limits {
                 max_states: options.max_states,
@@ -142,14 +142,14 @@ impl<T> ModelArgs<T> {
             properties: options.properties.clone(),
             gate: options.gate.to_gate(),
             strict: options.strict,
-            ..Request::default()
+            ..CheckRequest::default()
         })
     }
 }
 
 /// Returns the command-line option for a parameter of a check.
-fn option(parameter: &Parameter) -> Arg {
-    let Parameter {
+fn option(parameter: &ModelParameter) -> Arg {
+    let ModelParameter {
         name,
         kind,
         about,
@@ -198,8 +198,8 @@ impl<T: Args> FromArgMatches for ModelArgs<T> {
         let (name, matches) = matches.subcommand().ok_or_else(missing)?;
         let check = find_check(name).ok_or_else(missing)?;
 
-        let mut values = Values::new(check.parameters);
-        for Parameter { name, .. } in check.parameters {
+        let mut values = ParameterValues::new(check.parameters);
+        for ModelParameter { name, .. } in check.parameters {
             for text in matches.get_raw(name).into_iter().flatten() {
                 values
                     .parse(name, &text.to_string_lossy())

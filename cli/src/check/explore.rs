@@ -8,13 +8,13 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{ExplorerModel, Limits, Report, Verdict};
-use isrlab_models::check::{Cell, Results};
+use isrlab_models::check::{FamilyResults, PropertyResult};
 use isrlab_runner::{ExitCode, RunError};
 use serde_json::{Value, json};
 use stateright::Model;
 
 use super::args::ExploreArgs;
-use crate::http::{self, Request, Response, StatusCode};
+use crate::http::{self, HttpRequest, HttpResponse, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -86,7 +86,7 @@ fn listen(port: u16) -> Result<(SocketAddr, TcpListener), RunError> {
 }
 
 /// Returns the report that the page shows for `cell`. This may take another search.
-fn explored_report(results: &Results, cell: &Cell, mut limits: Limits) -> Report {
+fn explored_report(results: &FamilyResults, cell: &PropertyResult, mut limits: Limits) -> Report {
     let searched = results.report(cell);
     let is_same_model = searched.model == cell.checker.title;
     let has_result = cell.verdict != Verdict::Inconclusive || cell.is_unconfirmed;
@@ -105,7 +105,7 @@ fn explored_report(results: &Results, cell: &Cell, mut limits: Limits) -> Report
 }
 
 /// Tells the user at which state the page opens, and why.
-fn describe_opening(page: &Page, results: &Results, cell: &Cell) -> String {
+fn describe_opening(page: &Page, results: &FamilyResults, cell: &PropertyResult) -> String {
     match page.counterexample {
         Some(_) => format!(
             "The page opens at the end of a counterexample to {}. Click a step to see its state.",
@@ -132,7 +132,7 @@ struct Page {
 }
 
 impl Page {
-    fn new(cell: &Cell, report: &Report, model: &ExplorerModel) -> Self {
+    fn new(cell: &PropertyResult, report: &Report, model: &ExplorerModel) -> Self {
         let counterexample_path = |name: &str| {
             let indices = model.path(report.property(name)?.counterexample.as_ref()?)?;
             Some(
@@ -196,7 +196,7 @@ impl Page {
 
 /// Sends the request's method and path to stateright's server. Buffers the whole response, so that
 /// a slow client does not block the server.
-fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Response> {
+fn forward(request: &HttpRequest, server: SocketAddr, page: &Page) -> io::Result<HttpResponse> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
@@ -205,7 +205,7 @@ fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Res
         }
     };
 
-    let Request { method, path, .. } = request;
+    let HttpRequest { method, path, .. } = request;
     // An HTTP/1.0 response is never chunked.
     write!(
         stream,
@@ -227,7 +227,7 @@ fn forward(request: &Request, server: SocketAddr, page: &Page) -> io::Result<Res
     }
 
     // stateright sends no content types. Browsers detect those of its files.
-    let mut response = Response::new(body.into());
+    let mut response = HttpResponse::new(body.into());
     *response.status_mut() = status;
     Ok(response)
 }

@@ -1,7 +1,7 @@
 //! `isrlab check`: searches every run of some models, prints the results, and saves counterexamples.
 //! The submodule `explore` shows one of those models in a browser.
 //!
-//! A *cell* is the result for one property of one model. [`Results::selected_cells`] returns those of `--property`, or
+//! A *cell* is the result for one property of one model. [`FamilyResults::selected_cells`] returns those of `--property`, or
 //! else all, with the most important first.
 
 mod args;
@@ -15,8 +15,8 @@ use args::{Common, Show};
 pub(crate) use explore::explore;
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::CheckError;
-use isrlab_models::check::{Cell, Progress, Request, Results};
-use isrlab_models::parameter::{Argument, Values};
+use isrlab_models::check::{CheckRequest, FamilyResults, PropertyResult, SearchProgress};
+use isrlab_models::parameter::{Argument, ParameterValues};
 use isrlab_protocol::Profile;
 use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
@@ -40,13 +40,13 @@ const LONG_SEARCH_S: f64 = 2.0;
 const ELAPSED_S_MIN: f64 = 1e-3;
 
 /// Does the searches, and shows their progress and their final speed.
-fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
+fn search(args: &CheckArgs, request: &CheckRequest) -> Result<FamilyResults, CheckError> {
     let is_shown = !args.options.output.quiet;
     let display = Display::new(is_shown, "{msg}");
 
     let mut last_line = None;
     let results = args.check.run(request, &mut |progress| {
-        let Progress {
+        let SearchProgress {
             finished,
             searches,
             states,
@@ -102,10 +102,10 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         Err(error @ CheckError::Contradiction(_)) => {
             let check = Check::new(Fact::SearchesAgree, Status::Violated, error.to_string());
             checks.push(CheckTotal::new(check, request.strictness()));
-            Results {
+            FamilyResults {
                 check: name,
                 summary: vec![error.to_string()],
-                ..Results::default()
+                ..FamilyResults::default()
             }
         }
         results => results.map_err(RunError::refused)?,
@@ -153,7 +153,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 /// Writes the files of `--out`. Returns the path of the most important scenario among them.
 fn write_folder(
     mut folder: Folder,
-    results: &Results,
+    results: &FamilyResults,
     checks: &[CheckTotal],
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
@@ -174,17 +174,21 @@ fn write_folder(
 }
 
 /// Whether `--property` shows a counterexample that `--save` could write.
-fn shows_savable_counterexample(common: &Common, results: &Results) -> bool {
-    let can_save = |cell: &Cell| {
+fn shows_savable_counterexample(common: &Common, results: &FamilyResults) -> bool {
+    let can_save = |cell: &PropertyResult| {
         cell.verdict == Verdict::Violated && matches!(results.scenario(cell), Ok(Some(_)))
     };
     !common.search.properties.is_empty() && results.selected_cells().next().is_some_and(can_save)
 }
 
 /// Returns the command that shows the most important counterexample.
-fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) -> Option<String> {
+fn counterexample_command(
+    args: &CheckArgs,
+    values: &ParameterValues,
+    results: &FamilyResults,
+) -> Option<String> {
     // The table omits a secondary probe, so its name would mean nothing to the reader.
-    let is_omitted = |cell: &Cell| {
+    let is_omitted = |cell: &PropertyResult| {
         cell.kind == PropertyKind::Probe && results.secondary.contains(&cell.property.as_str())
     };
     // An unconfirmed result can lack a counterexample.
@@ -226,7 +230,7 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
 /// Returns the command that runs the timed trial with the user's ISR rules; `None` without such a rule.
 ///
 /// It keeps only the rules' parameters of `--set`, because the trial's limits are for its own settings.
-fn trial_command(values: &Values) -> Option<String> {
+fn trial_command(values: &ParameterValues) -> Option<String> {
     if !values.definitions.has_isr_rules() {
         return None;
     }
@@ -243,7 +247,7 @@ fn trial_command(values: &Values) -> Option<String> {
 }
 
 /// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
-fn fuzz_command(values: &Values, results: &Results) -> Option<String> {
+fn fuzz_command(values: &ParameterValues, results: &FamilyResults) -> Option<String> {
     if !values.definitions.has_isr_rules() {
         return None;
     }
@@ -265,7 +269,7 @@ fn fuzz_command(values: &Values, results: &Results) -> Option<String> {
 }
 
 /// Returns a `--profile` for each selected Kafka version. A bare ISR rule is left out, because it has no modern controller.
-fn version_options(values: &Values) -> String {
+fn version_options(values: &ParameterValues) -> String {
     let profiles = values.names("profile").into_iter();
     let bases = profiles.filter_map(|name| name.split('+').next());
     let is_version = |base: &&str| {
@@ -318,7 +322,7 @@ fn view(common: &Common) -> CheckView {
 }
 
 /// Writes the file of `--save`, and returns its path.
-fn save(results: &Results, file: &Path) -> Result<PathBuf, RunError> {
+fn save(results: &FamilyResults, file: &Path) -> Result<PathBuf, RunError> {
     let scenario = results
         .selected_cells()
         .find_map(|cell| results.scenario(cell).transpose())
@@ -331,7 +335,7 @@ fn save(results: &Results, file: &Path) -> Result<PathBuf, RunError> {
 }
 
 /// Returns each counterexample as text, as JSON and, if the simulator can replay it, as a scenario.
-fn counterexample_files(results: &Results) -> Vec<(String, Vec<u8>)> {
+fn counterexample_files(results: &FamilyResults) -> Vec<(String, Vec<u8>)> {
     let mut files = Vec::new();
     let mut taken_names = BTreeSet::new();
     for cell in results.selected_cells() {

@@ -1,8 +1,8 @@
 //! The library's counterpart of `isrlab check`: it searches the built-in models, and returns their results.
 
 use isrlab_checker::{Limits, Report};
-use isrlab_models::check::Request;
-use isrlab_models::parameter::Values;
+use isrlab_models::check::CheckRequest;
+use isrlab_models::parameter::ParameterValues;
 use isrlab_models::{CHECKS, find_check};
 use isrlab_reports::document::check::{Detail, counterexample_text};
 use isrlab_runner::{CheckTotal, Outcome};
@@ -18,7 +18,7 @@ use super::error::Error;
 pub struct ModelCheck {
     name: String,
     parameters: Vec<(String, String)>,
-    request: Request,
+    request: CheckRequest,
 }
 
 /// The results of a [`ModelCheck`].
@@ -41,7 +41,7 @@ impl ModelCheck {
         ModelCheck {
             name: name.into(),
             parameters: Vec::new(),
-            request: Request::default(),
+            request: CheckRequest::default(),
         }
     }
 
@@ -90,12 +90,12 @@ impl ModelCheck {
             Error::Invalid(format!("unknown check {name:?}; accepted are {accepted}"))
         })?;
 
-        let mut values = Values::new(check.parameters);
+        let mut values = ParameterValues::new(check.parameters);
         for (name, value) in &self.parameters {
             values.parse(name, value)?;
         }
         values.resolve(|_, _| ())?;
-        let request = Request {
+        let request = CheckRequest {
             values,
             ..self.request.clone()
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use isrlab_runner::{Check, CheckTotal, Control, Outcome, Plan, RunRecord};
 use isrlab_scenarios::similar_metrics;
-use isrlab_sim::summary::metric::{METRICS, MetricValue, Unit};
+use isrlab_sim::summary::metric::{METRICS, MetricUnit, MetricValue};
 
 use super::error::Error;
 
@@ -32,7 +32,7 @@ impl Results {
         mut notes: Vec<String>,
     ) -> Result<Self, Error> {
         let Ok(mut totals) =
-            isrlab_runner::Results::of::<Infallible>(plan, records.iter().cloned().map(Ok));
+            isrlab_runner::PlanResults::of::<Infallible>(plan, records.iter().cloned().map(Ok));
         totals.explain(Control::default())?;
 
         let cell = |number| totals.cell(number).expect("the cell has a run");
@@ -84,7 +84,7 @@ impl Run {
     /// # Errors
     /// If the metric is unknown, has another unit, or has [no value](Error::NoValue).
     pub fn count(&self, name: &str) -> Result<i64, Error> {
-        match self.metric_in(Unit::Count, name)? {
+        match self.metric_in(MetricUnit::Count, name)? {
             Some(MetricValue::Count(count)) => Ok(count),
             _ => Err(Error::NoValue(name.into())),
         }
@@ -96,7 +96,7 @@ impl Run {
     /// As for [`Run::count`], or if it is a negative difference of timestamps.
     pub fn duration(&self, name: &str) -> Result<Duration, Error> {
         let negative = |_| Error::Invalid(format!("{name} is negative; read it with Run::metric"));
-        match self.metric_in(Unit::Milliseconds, name)? {
+        match self.metric_in(MetricUnit::Milliseconds, name)? {
             Some(MetricValue::Nanos(nanos)) => Ok(Duration::from_nanos(nanos)),
             Some(MetricValue::Millis(millis)) => millis
                 .try_into()
@@ -111,21 +111,21 @@ impl Run {
     /// # Errors
     /// As for [`Run::count`].
     pub fn rate(&self, name: &str) -> Result<f64, Error> {
-        match self.metric_in(Unit::PerSecond, name)? {
+        match self.metric_in(MetricUnit::PerSecond, name)? {
             Some(MetricValue::PerSecond(rate)) => Ok(rate),
             _ => Err(Error::NoValue(name.into())),
         }
     }
 
     /// Returns a metric that has the `wanted` unit. For another unit, the error names the method to call instead.
-    fn metric_in(&self, wanted: Unit, name: &str) -> Result<Option<MetricValue>, Error> {
+    fn metric_in(&self, wanted: MetricUnit, name: &str) -> Result<Option<MetricValue>, Error> {
         let index = index_of(name)?;
         let kind = match METRICS[index].unit {
             // Units with the same name share a method: bytes are a count, and a moment is a duration.
             unit if unit.name() == wanted.name() => return Ok(self.metrics[index]),
-            Unit::Count | Unit::Bytes => "count",
-            Unit::Milliseconds | Unit::Moment => "duration",
-            Unit::PerSecond => "rate",
+            MetricUnit::Count | MetricUnit::Bytes => "count",
+            MetricUnit::Milliseconds | MetricUnit::Moment => "duration",
+            MetricUnit::PerSecond => "rate",
         };
         Err(Error::Invalid(format!(
             "{name} is a {kind}; read it with Run::{kind}"

@@ -6,7 +6,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use isrlab_checker::{Describe, Limits};
-use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
+use isrlab_models::replication::{CommitTracking, Constants, Replication, ReplicationProfile};
 use serde_json::Value;
 
 use crate::common::Lab;
@@ -130,7 +130,12 @@ fn a_counterexample_can_be_followed_page_by_page() {
 
     let constants = Constants::new(2, 2, 2, 2);
     follow(
-        &Replication::new(ReplicationProfile::Kip101, constants, History::Omitted).expect("fits"),
+        &Replication::new(
+            ReplicationProfile::Kip101,
+            constants,
+            CommitTracking::Omitted,
+        )
+        .expect("fits"),
         address,
     );
     let (status, _) = get(address, "/.states/77");

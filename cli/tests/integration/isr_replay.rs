@@ -1,13 +1,13 @@
 //! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Budget, Focus, Graph, Setting, Snapshot, Start, TimedEvent, Witness,
-    exact_bound, properties, scenario, verify,
+    AbsoluteState, Action, Behaviour, Graph, InitialStates, PropertyGroup, SearchBudget, Setting,
+    TimedEvent, Witness, exact_bound, properties, scenario, verify,
 };
 use isrlab_protocol::IsrProfile;
 use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, Interest, NoObserver, Observer, Step, StepKind};
+use isrlab_sim::event::{Event, Interest, NoObserver, ObservedStep, Observer, StepKind};
 
 use crate::common::Lab;
 use crate::counterexample::{parse, run};
@@ -60,10 +60,10 @@ impl Observer for Follower<'_> {
 
 /// Returns the simulator's state as a snapshot. The scenario's own expectations check the
 /// followers' logs, after the response.
-fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
+fn snapshot(setting: &Setting, step: &ObservedStep<'_>, wanted: &AbsoluteState) -> AbsoluteState {
     let followers = || (1..=usize::from(setting.followers)).map(|slot| step.leader.follower(slot));
     let cap = i64::from(setting.caught_up_cap());
-    Snapshot {
+    AbsoluteState {
         tick: wanted.tick,
         mark: wanted.mark,
         hidden_members: 0,
@@ -156,12 +156,12 @@ fn worst_cases(followers: u8, lag: u8, ticks_ms: &[i64]) -> Vec<(Setting, Witnes
     let mut ticks_ms = ticks_ms.iter().copied().cycle();
     let mut witnesses = Vec::new();
     for rule in IsrProfile::ALL {
-        for start in Start::ALL {
+        for start in InitialStates::ALL {
             for (behaviour, focus) in [
-                (Behaviour::Any, Focus::Safety),
-                (Behaviour::Diligent, Focus::Membership),
-                (Behaviour::Returning, Focus::Membership),
-                (Behaviour::Any, Focus::RecordAge),
+                (Behaviour::Any, PropertyGroup::Safety),
+                (Behaviour::Diligent, PropertyGroup::Membership),
+                (Behaviour::Returning, PropertyGroup::Membership),
+                (Behaviour::Any, PropertyGroup::RecordAge),
             ] {
                 let setting = Setting {
                     followers,
@@ -172,7 +172,7 @@ fn worst_cases(followers: u8, lag: u8, ticks_ms: &[i64]) -> Vec<(Setting, Witnes
                     gap: lag / 2,
                     ..Setting::of(rule).with_lag(lag)
                 };
-                let graph = Graph::explore(&setting, &Budget::unlimited()).expect("no limit");
+                let graph = Graph::explore(&setting, &SearchBudget::unlimited()).expect("no limit");
                 let counters = properties::ALL
                     .into_iter()
                     .filter(|counter| counter.applies_to(&setting));
@@ -180,11 +180,11 @@ fn worst_cases(followers: u8, lag: u8, ticks_ms: &[i64]) -> Vec<(Setting, Witnes
                     .map(|counter| {
                         (
                             counter,
-                            exact_bound(&graph, counter, &Budget::unlimited()).unwrap(),
+                            exact_bound(&graph, counter, &SearchBudget::unlimited()).unwrap(),
                         )
                     })
                     .collect();
-                let (_, found) = verify(&setting, &bounds, &Budget::unlimited()).unwrap();
+                let (_, found) = verify(&setting, &bounds, &SearchBudget::unlimited()).unwrap();
                 for witness in found.into_iter().flatten() {
                     witnesses.push((setting.clone(), witness));
                 }

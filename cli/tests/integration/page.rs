@@ -18,7 +18,7 @@ use crate::common::{Lab, root, split_words, unwrapped};
 /// Commands with one of these words need Java, a browser or Dask, so they are only parsed.
 const NEED_OTHER_PROGRAMS: [&str; 4] = ["reproduce", "play", "explore", "--on"];
 
-enum Step<'a> {
+enum PageItem<'a> {
     File {
         name: &'a str,
         content: &'a str,
@@ -60,7 +60,7 @@ impl Command {
     }
 }
 
-fn commands(text: &str, is_script: bool) -> Vec<Step<'static>> {
+fn commands(text: &str, is_script: bool) -> Vec<PageItem<'static>> {
     let mut commands = Vec::new();
     for line in text.replace(" \\\n", " ").lines() {
         if is_script || line.starts_with("    ") {
@@ -69,10 +69,10 @@ fn commands(text: &str, is_script: bool) -> Vec<Step<'static>> {
         let spans = line.split('`').skip(1).step_by(2);
         commands.extend(spans.filter_map(|span| Command::parse(span, true)));
     }
-    commands.into_iter().map(Step::Command).collect()
+    commands.into_iter().map(PageItem::Command).collect()
 }
 
-fn steps(page: &str) -> Vec<Step<'_>> {
+fn steps(page: &str) -> Vec<PageItem<'_>> {
     let mut steps = Vec::new();
     let mut rest = page;
     while let Some((prose, block)) = rest.split_once("\n```") {
@@ -84,10 +84,10 @@ fn steps(page: &str) -> Vec<Step<'_>> {
             steps.extend(commands(content, true));
         } else if language == "text" && !prose.ends_with("-->") {
             let start = page.len() - block.len();
-            steps.push(Step::Output(start..start + content.len()));
+            steps.push(PageItem::Output(start..start + content.len()));
         } else if let Some(sentence) = prose.strip_suffix("`:") {
             let name = sentence.rsplit('`').next().unwrap();
-            steps.push(Step::File { name, content });
+            steps.push(PageItem::File { name, content });
         }
         rest = after;
     }
@@ -134,7 +134,7 @@ fn repeatable(line: &str) -> Vec<String> {
 }
 
 /// Follows pages in one folder, and runs each distinct command once.
-pub(crate) struct Reader {
+pub(crate) struct PageFollower {
     pub lab: Lab,
     /// Options to append, by command line.
     extra_options: BTreeMap<&'static str, &'static str>,
@@ -142,9 +142,9 @@ pub(crate) struct Reader {
     pub outputs: BTreeMap<String, String>,
 }
 
-impl Reader {
+impl PageFollower {
     pub(crate) fn new(extra_options: &[(&'static str, &'static str)]) -> Self {
-        Reader {
+        PageFollower {
             lab: Lab::new(),
             extra_options: extra_options.iter().copied().collect(),
             outputs: BTreeMap::new(),
@@ -160,9 +160,9 @@ impl Reader {
         let mut blocks = Vec::new();
         for step in steps(&text) {
             match step {
-                Step::File { name, content } => self.lab.write(name, content),
-                Step::Command(command) => last_output = self.run(&command).or(last_output),
-                Step::Output(range) => {
+                PageItem::File { name, content } => self.lab.write(name, content),
+                PageItem::Command(command) => last_output = self.run(&command).or(last_output),
+                PageItem::Output(range) => {
                     let output = last_output.as_ref().expect("a command precedes its output");
                     blocks.push((range.clone(), excerpt(output, &text[range])));
                 }
@@ -221,7 +221,7 @@ impl Reader {
 pub(crate) fn parse_commands(texts: &[String]) -> usize {
     let mut lines = BTreeSet::new();
     for step in texts.iter().flat_map(|text| steps(text)) {
-        if let Step::Command(command) = step {
+        if let PageItem::Command(command) = step {
             lines.insert(command.line);
         }
     }
@@ -251,7 +251,7 @@ pub(crate) fn parse_commands(texts: &[String]) -> usize {
 fn a_wrong_page_fails() {
     let passes = |text: &str| {
         std::panic::catch_unwind(|| {
-            let mut reader = Reader::new(&[]);
+            let mut reader = PageFollower::new(&[]);
             reader.lab.write("page.md", text);
             parse_commands(&[text.to_owned()]);
             reader.follow(reader.lab.path("page.md").to_str().unwrap());

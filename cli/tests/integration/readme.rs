@@ -2,14 +2,14 @@
 
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
-use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
+use isrlab_runner::{Plan, PlanResults, cores, parallel, run_unobserved};
 use snapbox::{assert_data_eq, file};
 
 use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
 use crate::default_output::assert_starts_with_summary;
 use crate::links::pages;
-use crate::page::{Reader, parse_commands};
+use crate::page::{PageFollower, parse_commands};
 
 #[track_caller]
 fn assert_fits_screen(output: &str, lines_max: usize) {
@@ -27,7 +27,7 @@ fn the_commands_of_all_pages_parse() {
 
 #[test]
 fn the_readme_works() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("README.md");
     reader.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
@@ -42,7 +42,7 @@ fn the_readme_works() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_pages_on_the_four_models_work() {
-    let mut reader = Reader::new(&[("isrlab check isr", "--junit survey.xml")]);
+    let mut reader = PageFollower::new(&[("isrlab check isr", "--junit survey.xml")]);
     follow_findings_on_isr(&mut reader);
     follow_findings_on_lags(&mut reader);
     follow_findings_on_timestamps(&mut reader);
@@ -54,7 +54,7 @@ fn the_pages_on_the_four_models_work() {
     }
 }
 
-fn follow_findings_on_isr(reader: &mut Reader) {
+fn follow_findings_on_isr(reader: &mut PageFollower) {
     reader.follow("docs/findings/isr.md");
     reader.assert_printed(
         "isrlab check isr",
@@ -77,7 +77,7 @@ fn follow_findings_on_isr(reader: &mut Reader) {
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
 
-fn follow_findings_on_lags(reader: &mut Reader) {
+fn follow_findings_on_lags(reader: &mut PageFollower) {
     reader.follow("docs/findings/lag.md");
     reader.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
     reader.assert_printed(
@@ -96,7 +96,7 @@ fn follow_findings_on_lags(reader: &mut Reader) {
     }
 }
 
-fn follow_findings_on_timestamps(reader: &mut Reader) {
+fn follow_findings_on_timestamps(reader: &mut PageFollower) {
     reader.follow("docs/findings/timestamps.md");
     reader.assert_printed(
         "isrlab check timestamps",
@@ -112,7 +112,7 @@ fn follow_findings_on_timestamps(reader: &mut Reader) {
 #[test]
 #[ignore = "65,536 runs and a search with two followers: .ci/full searches"]
 fn the_evidence_for_caught_up_join_holds() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("docs/findings/caught-up-join.md");
 
     let check = "isrlab check isr --rule caught-up-join --profile equal-leo --profile caught-up-join --strict";
@@ -199,14 +199,14 @@ fn a_changed_setting_gives_the_full_report() {
 #[ignore = "slow: .ci/run"]
 fn the_examples_of_the_four_crates_work() {
     for folder in ["sim", "models", "scenarios", "reports"] {
-        Reader::new(&[]).follow(&format!("{folder}/README.md"));
+        PageFollower::new(&[]).follow(&format!("{folder}/README.md"));
     }
 }
 
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_tutorial_works() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("docs/tutorial.md");
     reader.assert_printed(
         "isrlab replay kafka-4485 --rule slack.toml",
@@ -223,7 +223,7 @@ fn the_tutorial_works() {
 
 #[test]
 fn the_page_on_replication_works() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("docs/replication.md");
     for name in ["paused", "isolated"] {
         reader.assert_drew(
@@ -235,12 +235,12 @@ fn the_page_on_replication_works() {
 
 #[test]
 fn the_guide_to_a_flapping_isr_works() {
-    Reader::new(&[]).follow("docs/guides/isr-flaps.md");
+    PageFollower::new(&[]).follow("docs/guides/isr-flaps.md");
 }
 
 #[test]
 fn the_examples_of_the_reference_to_models_work() {
-    Reader::new(&[]).follow("docs/reference/models.md");
+    PageFollower::new(&[]).follow("docs/reference/models.md");
 }
 
 /// Retention deletes the records that the worker has not processed, and that lowers the lag too.
@@ -257,7 +257,7 @@ fn a_limit_on_the_lag_alone_passes_a_group_that_does_not_keep_up() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_timeouts_works() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("docs/guides/timeouts.md");
     reader.assert_drew(
         "isrlab-out/zone/overview.svg",
@@ -273,7 +273,7 @@ fn the_guide_to_timeouts_works() {
 #[ignore = "2,000 runs: .ci/full searches"]
 fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
     let page = "docs/guides/timeouts.md";
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow(page);
     let text = std::fs::read_to_string(root().join(page)).unwrap();
     for name in ["zone", "zone-and-controller"] {
@@ -293,7 +293,7 @@ fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guides_to_scenarios_and_their_gate_work() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("docs/guides/scenario.md");
     reader.follow("docs/guides/replay.md");
 
@@ -311,7 +311,7 @@ fn the_guides_to_scenarios_and_their_gate_work() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_ci_works() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader.follow("docs/guides/ci.md");
 
     // Each line of the workflow passes with the options that the action adds.
@@ -343,7 +343,7 @@ fn the_guide_to_ci_works() {
 fn the_guides_to_sweeps_and_searches_work() {
     for guide in ["sweep", "fuzzing", "own-formula"] {
         // The test of the formula below runs the whole map.
-        Reader::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
+        PageFollower::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
             .follow(&format!("docs/guides/{guide}.md"));
     }
 }
@@ -351,7 +351,7 @@ fn the_guides_to_sweeps_and_searches_work() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_your_own_rule_works() {
-    let mut reader = Reader::new(&[]);
+    let mut reader = PageFollower::new(&[]);
     reader
         .lab
         .write("load.csv", include_str!("../../examples/load.csv"));
@@ -379,7 +379,7 @@ fn the_guide_to_your_own_rule_works() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_your_cluster_works() {
-    let mut reader = Reader::new(&[("isrlab replay large.toml", "--duration 1s --no-files")]);
+    let mut reader = PageFollower::new(&[("isrlab replay large.toml", "--duration 1s --no-files")]);
     reader.follow("docs/guides/your-cluster.md");
     reader.assert_drew(
         "throttles/lines-recovery_ms.svg",
@@ -425,7 +425,7 @@ fn removals_begin_between_half_of_the_formulas_rate_and_all_of_it() {
     }
 }
 
-fn sweep_of(text: &str, name: &str) -> (Plan, Results) {
+fn sweep_of(text: &str, name: &str) -> (Plan, PlanResults) {
     let scenario = isrlab_scenarios::Scenario::parse(text, name).unwrap();
     let plan = Plan::replay(scenario, name);
     let plan = plan.into_sweep(&[""; 0], None).unwrap();
@@ -433,7 +433,7 @@ fn sweep_of(text: &str, name: &str) -> (Plan, Results) {
         let (cell, seed) = plan.run(run);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
     });
-    let results = Results::of_sweep::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
+    let results = PlanResults::of_sweep::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
     assert_eq!(results.outcome().exit_code() as u8, 0);
     (plan, results)
 }

@@ -2,7 +2,8 @@
 
 use isrlab_reports::document::reproduction;
 use isrlab_runner::{
-    CheckKind, Outcome, Plan, Reproduction, Results, Row, RunRecord, Sampling, Statistic, run,
+    CheckKind, Outcome, Plan, PlanResults, PredictionRow, Reproduction, RunRecord, Sampling,
+    Statistic, run,
 };
 use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_validation::recording::Recording;
@@ -80,7 +81,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         late_faults: late_controller().late_faults(),
         controller_resignations: 3,
         comparison: vec![
-            Row {
+            PredictionRow {
                 name: "election_first_ms after 7 s".into(),
                 real: "198".into(),
                 simulated: "500 to 2000".into(),
@@ -88,7 +89,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
                 agrees: true,
                 is_trivial: false,
             },
-            Row {
+            PredictionRow {
                 name: "produce_wait_ms_max".into(),
                 real: "3011".into(),
                 simulated: "3000".into(),
@@ -104,7 +105,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
         violation.cause = Cause::Unknown;
     }
     let mut results =
-        Results::of_real::<()>(&plan, String::new(), [Ok(RunRecord::real(&cell, summary))])
+        PlanResults::of_real::<()>(&plan, String::new(), [Ok(RunRecord::real(&cell, summary))])
             .unwrap();
     assert_eq!(
         results.cells[0]
@@ -138,7 +139,7 @@ fn expectations_for_other_profiles_give_one_note() {
     plan.strict = true;
     plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
     let record = RunRecord::real(&plan.prepare(0).unwrap(), Default::default());
-    let results = Results::of_real::<()>(&plan, String::new(), [Ok(record)]).unwrap();
+    let results = PlanResults::of_real::<()>(&plan, String::new(), [Ok(record)]).unwrap();
     let notes = results
         .checks
         .iter()

@@ -3,18 +3,18 @@
 //! Several nodes log the same state at different times, and any line may be missing. Kafka's epochs show which lines
 //! are new: the partition epoch rises with every change of a partition, and the leader epoch with every election.
 //!
-//! For example, these three lines give one [`IsrChange`]:
+//! For example, these three lines give one [`LoggedIsrChange`]:
 //!
 //! 1. The leader logs "Shrinking ISR from 1,2,3 to 1,2". This is a proposal whose outcome is still open.
 //! 2. The controller logs the ISR 1,2 with partition epoch 7. The epoch is new, so this is a change.
 //! 3. The leader logs "ISR updated to 1,2" with epoch 7. The epoch is known, so this only links lines 1 and 2.
 //!
 //! If a later line changes the ISR from 1 to 1,3, then the line about the removal of broker 2 is missing. That removal
-//! is still recorded, and marked with [`IsrChange::is_implied`].
+//! is still recorded, and marked with [`LoggedIsrChange::is_implied`].
 //!
 //! Unknown epochs and times are `None`, which compares below every known value.
 //!
-//! [`correct_skew`] first repairs the order of the lines. [`History::of`] then applies them one by one.
+//! [`correct_skew`] first repairs the order of the lines. [`LoggedHistory::of`] then applies them one by one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -24,7 +24,7 @@ use serde::Serialize;
 
 use super::controller::{self, BulkChange, ControllerGap};
 use super::input::Entry;
-use super::line::{Author, LogEvent, NO_LEADER, Offsets, Proposal, State};
+use super::line::{Author, LogEvent, LoggedProposal, NO_LEADER, Offsets, State};
 use super::scan::{Ids, Name};
 
 /// Two nodes are assumed to log the same event within this many milliseconds.
@@ -35,7 +35,7 @@ const LEADER_LAG_MAX: usize = 8;
 /// The outcome of an ISR change, as far as the logs show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Status {
+pub enum IsrChangeStatus {
     /// A line shows the new ISR.
     Confirmed,
     /// The leader wrote it to ZooKeeper, and logged no failure. Kafka logs the success only from 2.4 on.
@@ -46,16 +46,16 @@ pub enum Status {
     Refused,
 }
 
-impl Status {
+impl IsrChangeStatus {
     /// Whether the ISR changed.
     pub fn is_applied(self) -> bool {
-        matches!(self, Status::Confirmed | Status::Written)
+        matches!(self, IsrChangeStatus::Confirmed | IsrChangeStatus::Written)
     }
 }
 
-/// The way in which a replica moved in an [`IsrChange`].
+/// The way in which a replica moved in a [`LoggedIsrChange`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Direction {
+pub enum IsrMove {
     /// The replica is only in the old ISR.
     Left,
     /// The replica is only in the new ISR.
@@ -66,12 +66,12 @@ pub enum Direction {
 ///
 /// A proposal is a leader's line "Shrinking ISR" or "Expanding ISR". It is open until a line shows the outcome.
 #[derive(Clone, Debug)]
-pub struct IsrChange {
+pub struct LoggedIsrChange {
     /// The time of the confirmation, or else of the proposal; `None` if the line has no time.
     pub time_ms: Option<i64>,
     /// The time of the leader's proposal; `None` if the logs lack the proposal, or its line has no time.
     pub proposed_ms: Option<i64>,
-    /// An index into [`History::partitions`].
+    /// An index into [`LoggedHistory::partitions`].
     pub partition: usize,
     /// The last known leader before the change.
     pub leader: Option<i32>,
@@ -82,7 +82,7 @@ pub struct IsrChange {
     /// The node that made or proposed the change.
     pub author: Author,
     /// Whether the change took effect.
-    pub status: Status,
+    pub status: IsrChangeStatus,
     /// Empty unless the line of the proposal has offsets.
     pub offsets: Offsets,
     /// Whether the change was inferred from a later line, because its own line is missing. The change then happened at
@@ -92,7 +92,7 @@ pub struct IsrChange {
     epoch: Option<i32>,
 }
 
-impl IsrChange {
+impl LoggedIsrChange {
     /// Returns the time of the change; `None` if the change is [implied](Self::is_implied) or its line has no time.
     pub(crate) fn exact_time(&self) -> Option<i64> {
         if self.is_implied { None } else { self.time_ms }
@@ -102,10 +102,10 @@ impl IsrChange {
     ///
     /// A leader never proposes to add and remove replicas in one change. But if its expansion completes a reassignment,
     /// the controller removes the old replicas in the same change (`PartitionChangeBuilder`).
-    pub fn author_of(&self, direction: Direction) -> Author {
+    pub fn author_of(&self, direction: IsrMove) -> Author {
         let mut directions = self.replicas().map(|(_, direction)| direction);
         match self.author {
-            Author::Leader if direction == Direction::Left && !directions.all_equal() => {
+            Author::Leader if direction == IsrMove::Left && !directions.all_equal() => {
                 Author::Controller
             }
             author => author,
@@ -113,20 +113,20 @@ impl IsrChange {
     }
 
     /// Returns the broker id of each replica that leaves, and then of each that joins.
-    pub fn replicas(&self) -> impl Iterator<Item = (i32, Direction)> {
+    pub fn replicas(&self) -> impl Iterator<Item = (i32, IsrMove)> {
         let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));
         let joined = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
-        left.map(|&id| (id, Direction::Left))
-            .chain(joined.map(|&id| (id, Direction::Joined)))
+        left.map(|&id| (id, IsrMove::Left))
+            .chain(joined.map(|&id| (id, IsrMove::Joined)))
     }
 }
 
 /// A change of leader. Either leader can be [`NO_LEADER`], or `None` if it is unknown.
 #[derive(Clone, Debug)]
-pub struct Election {
+pub struct LoggedElection {
     /// The time of the first line that shows the new leader.
     pub time_ms: Option<i64>,
-    /// An index into [`History::partitions`].
+    /// An index into [`LoggedHistory::partitions`].
     pub partition: usize,
     /// The broker id of the old leader.
     pub from: Option<i32>,
@@ -142,7 +142,7 @@ pub struct Election {
     pub is_from_elr: bool,
 }
 
-impl Election {
+impl LoggedElection {
     fn new(
         partition: usize,
         from: Option<i32>,
@@ -150,7 +150,7 @@ impl Election {
         state: &State,
         entry: &Entry,
     ) -> Self {
-        Election {
+        LoggedElection {
             time_ms: entry.time(),
             partition,
             from,
@@ -165,7 +165,7 @@ impl Election {
 
 /// A change in the life cycle of a broker. With ZooKeeper, a broker is fenced while it has no session.
 #[derive(Clone, Copy, Debug)]
-pub struct BrokerChange {
+pub struct LoggedBrokerChange {
     /// The time of the first line about the change; `None` if that line has no time.
     pub time_ms: Option<i64>,
     /// The id of the affected broker, which need not be the writer of the line.
@@ -225,15 +225,15 @@ struct Cursor {
     last_leader: Option<i32>,
     /// The brokers that logged becoming a follower without naming the leader, since a line last named a leader.
     followers: BTreeSet<i32>,
-    /// The index of the open proposal in [`History::changes`].
+    /// The index of the open proposal in [`LoggedHistory::changes`].
     open_proposal: Option<usize>,
-    /// The indexes in [`History::changes`] of the changes that [`History::set_isr`] has recorded.
+    /// The indexes in [`LoggedHistory::changes`] of the changes that [`LoggedHistory::set_isr`] has recorded.
     changes: Vec<usize>,
-    /// The index of the partition's latest election in [`History::elections`].
+    /// The index of the partition's latest election in [`LoggedHistory::elections`].
     last_election: Option<usize>,
 }
 
-/// The leadership of a partition according to earlier lines. [`History::elect`] compares it with a line that names a
+/// The leadership of a partition according to earlier lines. [`LoggedHistory::elect`] compares it with a line that names a
 /// leader, to decide whether there was an election.
 #[derive(Clone, Copy, Default)]
 struct PreviousRoles {
@@ -245,15 +245,15 @@ struct PreviousRoles {
 
 /// The ISR changes, elections and broker events in the logs, each in order of time.
 #[derive(Debug, Default)]
-pub struct History {
+pub struct LoggedHistory {
     /// The partitions, in order of their first line. A topic that is created again gets new entries.
     pub partitions: Vec<Partition>,
     /// The ISR changes, including open and refused proposals.
-    pub changes: Vec<IsrChange>,
+    pub changes: Vec<LoggedIsrChange>,
     /// The changes of leader, including the changes that left a partition without a leader.
-    pub elections: Vec<Election>,
+    pub elections: Vec<LoggedElection>,
     /// The life cycle events of brokers. An event that both the controller and the broker logged is listed once.
-    pub brokers: Vec<BrokerChange>,
+    pub brokers: Vec<LoggedBrokerChange>,
     /// The versions that nodes logged when they started.
     pub versions: BTreeSet<String>,
     /// The periods in which a KRaft voter knew no active controller.
@@ -415,7 +415,7 @@ fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
     late
 }
 
-/// Returns the leaders that write to ZooKeeper themselves, and never log a success. See [`Status::Written`].
+/// Returns the leaders that write to ZooKeeper themselves, and never log a success. See [`IsrChangeStatus::Written`].
 fn silent_leaders(entries: &[Entry]) -> HashSet<i32> {
     let mut direct = HashSet::new();
     let mut confirming: HashSet<i32> = HashSet::new();
@@ -437,7 +437,7 @@ fn silent_leaders(entries: &[Entry]) -> HashSet<i32> {
 
 /// Returns the outcomes that follow from a leader's own lines: a refusal, a next proposal that builds on the proposed
 /// ISR, or a ZooKeeper write without a logged failure. The key is the index of the proposal in `entries`.
-fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
+fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
     let silent = silent_leaders(entries);
     let mut outcomes = HashMap::new();
     // The index and the ISR of the open proposal, for each partition and leader.
@@ -452,7 +452,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                 if silent.contains(&proposal.leader) {
                     let last_refused = refused.remove(&key);
                     if last_refused != Some(&proposal.to) {
-                        outcomes.insert(index, Status::Written);
+                        outcomes.insert(index, IsrChangeStatus::Written);
                     }
                 }
 
@@ -461,12 +461,12 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                 if let Some((earlier, proposed)) = previous
                     && proposed == &proposal.from
                 {
-                    outcomes.insert(earlier, Status::Confirmed);
+                    outcomes.insert(earlier, IsrChangeStatus::Confirmed);
                 }
             }
             LogEvent::Refusal(name, leader) => {
                 if let Some((earlier, proposed)) = open.remove(&(name, *leader)) {
-                    outcomes.insert(earlier, Status::Refused);
+                    outcomes.insert(earlier, IsrChangeStatus::Refused);
                     refused.insert((name, *leader), proposed);
                 }
             }
@@ -480,7 +480,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
                 },
             ) => {
                 // If this line shows the outcome of the open proposal, close the proposal so that no later line decides
-                // it. `History::apply_isr` records that outcome.
+                // it. `LoggedHistory::apply_isr` records that outcome.
                 let key = (name, *leader);
                 let is_result = open.get(&key).is_some_and(|(_, proposed)| *proposed == isr);
                 if *author == Author::Leader || (*author == Author::Unknown && is_result) {
@@ -514,7 +514,7 @@ impl<'a> BrokerLines<'a> {
         broker: i32,
         kind: BrokerChangeKind,
         entry: &'a Entry,
-    ) -> Option<BrokerChange> {
+    ) -> Option<LoggedBrokerChange> {
         use BrokerChangeKind::{Fenced, ShuttingDown, Stopped};
 
         if matches!(kind, Fenced | ShuttingDown | Stopped) {
@@ -531,7 +531,7 @@ impl<'a> BrokerLines<'a> {
         if is_repeated {
             return None;
         }
-        Some(BrokerChange {
+        Some(LoggedBrokerChange {
             time_ms: entry.time(),
             broker,
             kind,
@@ -539,14 +539,14 @@ impl<'a> BrokerLines<'a> {
     }
 }
 
-// In the methods below, the argument `index` is the position of a partition in `History::partitions`.
-impl History {
+// In the methods below, the argument `index` is the position of a partition in `LoggedHistory::partitions`.
+impl LoggedHistory {
     /// Builds the history from `entries`, which must be sorted by time.
     pub(super) fn of(entries: &[Entry]) -> Self {
         let outcomes = outcomes(entries);
-        let mut history = History {
+        let mut history = LoggedHistory {
             controller_gaps: controller::gaps(entries),
-            ..History::default()
+            ..LoggedHistory::default()
         };
         let mut broker_lines = BrokerLines::default();
         // The topics whose deletion has begun, but not ended.
@@ -555,7 +555,10 @@ impl History {
         for (index, entry) in entries.iter().enumerate() {
             match &entry.event {
                 LogEvent::Proposal(name, proposal) => {
-                    let status = outcomes.get(&index).copied().unwrap_or(Status::Proposed);
+                    let status = outcomes
+                        .get(&index)
+                        .copied()
+                        .unwrap_or(IsrChangeStatus::Proposed);
                     // A proposal has no topic id and no epochs, so its state is empty.
                     let partition = history.find_or_add_partition(name, &State::default(), entry);
                     history.propose(partition, proposal, status, entry);
@@ -680,8 +683,14 @@ impl History {
     }
 
     /// Records a leader's proposal. `status` is its outcome, as far as [`outcomes`] has found it.
-    fn propose(&mut self, index: usize, proposal: &Proposal, status: Status, entry: &Entry) {
-        let Proposal {
+    fn propose(
+        &mut self,
+        index: usize,
+        proposal: &LoggedProposal,
+        status: IsrChangeStatus,
+        entry: &Entry,
+    ) {
+        let LoggedProposal {
             leader,
             from,
             to,
@@ -694,20 +703,21 @@ impl History {
         let partition = &self.partitions[index];
         let may_lead = partition.leader.is_none_or(|known| known == *leader);
         let is_only_view = partition.leader_epoch.is_none() && may_lead;
-        if status.is_applied() || (status == Status::Proposed && is_only_view) {
+        if status.is_applied() || (status == IsrChangeStatus::Proposed && is_only_view) {
             self.imply_isr(index, from, entry);
             self.set_leader(index, *leader, &State::default(), entry);
-        } else if status == Status::Proposed && may_lead && partition.isr.is_none() {
+        } else if status == IsrChangeStatus::Proposed && may_lead && partition.isr.is_none() {
             self.imply_isr(index, from, entry);
         }
 
         let partition = &mut self.partitions[index];
-        partition.cursor.open_proposal = (status == Status::Proposed).then_some(self.changes.len());
+        partition.cursor.open_proposal =
+            (status == IsrChangeStatus::Proposed).then_some(self.changes.len());
         if status.is_applied() {
             partition.store_isr(to, entry);
         }
 
-        self.changes.push(IsrChange {
+        self.changes.push(LoggedIsrChange {
             time_ms: entry.time(),
             proposed_ms: entry.time(),
             partition: index,
@@ -854,8 +864,13 @@ impl History {
         if partition.cursor.last_leader == Some(follower) {
             partition.cursor.last_leader = None;
             partition.cursor.last_election = Some(self.elections.len());
-            self.elections
-                .push(Election::new(index, Some(follower), None, state, entry));
+            self.elections.push(LoggedElection::new(
+                index,
+                Some(follower),
+                None,
+                state,
+                entry,
+            ));
         }
 
         partition.leader = None;
@@ -937,7 +952,7 @@ impl History {
             .take(LEADER_LAG_MAX)
             .copied()
             .find(|&other| {
-                let IsrChange { new_isr, epoch, .. } = &self.changes[other];
+                let LoggedIsrChange { new_isr, epoch, .. } = &self.changes[other];
                 new_isr == isr
                     && (*epoch == state.partition_epoch
                         || (epoch.is_none() && progress == EpochProgress::Known))
@@ -968,7 +983,7 @@ impl History {
                     self.changes[open].old_isr.clone_from(isr);
                 }
             }
-            (None, Some(open)) => self.changes[open].status = Status::Confirmed,
+            (None, Some(open)) => self.changes[open].status = IsrChangeStatus::Confirmed,
             (None, None) => self.partitions[index].unmatched_updates += 1,
         }
     }
@@ -980,7 +995,7 @@ impl History {
 
     /// Sets the ISR. If a different ISR was known, records the change and returns its index in [`Self::changes`].
     ///
-    /// `state` is `None` if the line about the change is missing ([`IsrChange::is_implied`]).
+    /// `state` is `None` if the line about the change is missing ([`LoggedIsrChange::is_implied`]).
     fn set_isr(
         &mut self,
         index: usize,
@@ -998,7 +1013,7 @@ impl History {
             .take_if(|&mut open| self.changes[open].old_isr != *isr);
 
         partition.cursor.changes.push(self.changes.len());
-        self.changes.push(IsrChange {
+        self.changes.push(LoggedIsrChange {
             time_ms: entry.time(),
             proposed_ms: None,
             partition: index,
@@ -1006,7 +1021,7 @@ impl History {
             old_isr,
             new_isr: isr.clone(),
             author: state.map_or(Author::Unknown, |state| state.author),
-            status: Status::Confirmed,
+            status: IsrChangeStatus::Confirmed,
             offsets: Offsets::default(),
             is_implied: state.is_none(),
             epoch: state.and_then(|state| state.partition_epoch),
@@ -1081,7 +1096,7 @@ impl History {
         if from.is_some() || previous.was_follower || is_stated {
             cursor.last_election = Some(self.elections.len());
             self.elections
-                .push(Election::new(index, from, Some(leader), state, entry));
+                .push(LoggedElection::new(index, from, Some(leader), state, entry));
         }
     }
 }

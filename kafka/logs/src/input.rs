@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 use super::Error;
 use super::line::{LogEvent, writer};
-use super::message::{Groups, Message, hash};
+use super::message::{Groups, LinePattern, hash};
 use super::pattern::{LEVELS, Matches};
 use super::scan::{Period, between, has_shape, parse_time};
 use super::source::{log_files, open};
@@ -41,7 +41,7 @@ pub(super) struct Entry {
     pub time_ms: i64,
     /// Whether `time_ms` is the line's own time.
     is_dated: bool,
-    /// An index into [`Input::files`].
+    /// An index into [`LogInput::files`].
     pub file: usize,
     /// The number of the line in its file, from 1.
     line: u64,
@@ -62,7 +62,7 @@ impl Entry {
 pub struct EventLine {
     /// Milliseconds since 1970. A line without a time has the last time before it, or 0.
     pub time_ms: i64,
-    /// An index into [`Input::files`].
+    /// An index into [`LogInput::files`].
     pub file: usize,
     /// The number of the line in its file, from 1.
     pub number: u64,
@@ -70,12 +70,12 @@ pub struct EventLine {
 
 /// The events and warnings of all log files. A line that is in several files of the same broker counts once.
 #[derive(Debug, Default)]
-pub struct Input {
+pub struct LogInput {
     /// The files, in the order in which they were read. Folders are replaced by their logs.
     pub files: Vec<PathBuf>,
     /// The number of lines that are not empty.
     pub lines: u64,
-    /// The number of lines that are neither an event nor part of a [`Message`].
+    /// The number of lines that are neither an event nor part of a [`LinePattern`].
     pub lines_unrelated: u64,
     /// The number of lines that look like an event, but cannot be parsed.
     pub lines_not_understood: u64,
@@ -84,14 +84,14 @@ pub struct Input {
     /// The time that the logs cover; `None` if no line has a time.
     pub period: Option<Period>,
     /// All warnings, errors and malformed lines, and some notable lines of lower levels. The most serious come first.
-    pub messages: Vec<Message>,
+    pub messages: Vec<LinePattern>,
     /// The events of all files, in order of time.
     pub(super) entries: Vec<Entry>,
     /// For each file, the ids of the brokers that wrote it, according to prefixes such as `[Broker id=1]`.
     writers: Vec<BTreeSet<i32>>,
 }
 
-impl Input {
+impl LogInput {
     pub(super) fn read(paths: &[PathBuf]) -> Result<Self, Error> {
         let mut reader = Reader {
             entries_max: ENTRIES_MAX,
@@ -106,7 +106,7 @@ impl Input {
             .input
             .entries
             .sort_by_key(|entry| (entry.time_ms, entry.file, entry.line));
-        Ok(Input {
+        Ok(LogInput {
             messages: reader.groups.sorted(),
             ..reader.input
         })
@@ -299,7 +299,7 @@ fn collector_prefix(line: &str) -> Option<String> {
     }
 }
 
-/// A log line with an event or a [`Message`], together with the lines that continue it, such as a stack trace.
+/// A log line with an event or a [`LinePattern`], together with the lines that continue it, such as a stack trace.
 struct Record {
     matches: Matches,
     /// The whole first line.
@@ -366,12 +366,12 @@ struct Key {
 /// [`SEEN_MAX`] is reached.
 const UNCOUNTED: u64 = 0;
 
-/// Builds an [`Input`] from one file after another. The current file is the last of [`Input::files`].
+/// Builds a [`LogInput`] from one file after another. The current file is the last of [`LogInput::files`].
 #[derive(Default)]
 struct Reader {
     /// The limit [`ENTRIES_MAX`], which a test can lower.
     entries_max: usize,
-    input: Input,
+    input: LogInput,
     groups: Groups,
     /// For the hash of each [`Key`], the index of the first file that has the record.
     file_by_key: HashMap<u64, usize>,
@@ -390,7 +390,7 @@ struct Reader {
 }
 
 impl Reader {
-    /// Returns the index in [`Input::files`] of the file that is being read.
+    /// Returns the index in [`LogInput::files`] of the file that is being read.
     fn current_file(&self) -> usize {
         self.input.files.len() - 1
     }
@@ -674,7 +674,7 @@ impl Reader {
             exception,
         } = record;
         if matches.is_message || events.is_none() {
-            self.groups.add(Message {
+            self.groups.add(LinePattern {
                 level: matches.level.map(|level| LEVELS[level]),
                 count: 1,
                 period: Period::of(is_dated.then_some(time_ms)),
@@ -683,7 +683,7 @@ impl Reader {
                 text: message,
                 exception,
                 is_malformed: events.is_none(),
-                ..Message::default()
+                ..LinePattern::default()
             });
         }
 
@@ -732,14 +732,14 @@ mod tests {
     }
 
     /// Reads a folder with these files.
-    fn read(files: &[(&str, &[u8])]) -> Result<Input, Error> {
+    fn read(files: &[(&str, &[u8])]) -> Result<LogInput, Error> {
         let folder = tempfile::tempdir().unwrap();
         for (name, content) in files {
             let path = folder.path().join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, content).unwrap();
         }
-        Input::read(&[folder.path().to_owned()])
+        LogInput::read(&[folder.path().to_owned()])
     }
 
     #[test]
@@ -919,13 +919,13 @@ mod tests {
             let log = log.replace('@', "[2026-03-01 00:01:0");
             let mut entries = read(&[("a.log", log.as_bytes())]).unwrap().entries;
             crate::history::correct_skew(&mut entries);
-            let history = crate::History::of(&entries);
+            let history = crate::LoggedHistory::of(&entries);
             let changes: Vec<_> = history
                 .changes
                 .iter()
                 .flat_map(|change| change.replicas())
                 .collect();
-            let removals = [4, 3, 2].map(|broker| (broker, crate::Direction::Left));
+            let removals = [4, 3, 2].map(|broker| (broker, crate::IsrMove::Left));
             assert_eq!(changes, removals, "{second}");
         }
     }
@@ -957,7 +957,7 @@ mod tests {
             2
         );
         if cfg!(unix) {
-            let error = Input::read(&["/dev/zero".into()]).unwrap_err();
+            let error = LogInput::read(&["/dev/zero".into()]).unwrap_err();
             assert!(error.to_string().contains("more than 1 GiB"), "{error}");
         }
     }

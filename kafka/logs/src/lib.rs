@@ -4,8 +4,8 @@
 //!
 //! 1. `source` finds and decompresses the files, and `input` reads their lines.
 //! 2. `pattern` recognises a line, and `line` parses its *events*, which are facts such as a new ISR.
-//!    Warnings and errors are grouped into [`Message`]s.
-//! 3. `history` and `truncation` join the events of all nodes into a [`History`] and [`Truncation`]s.
+//!    Warnings and errors are grouped into [`LinePattern`]s.
+//! 3. `history` and `truncation` join the events of all nodes into a [`LoggedHistory`] and [`LoggedTruncation`]s.
 //!
 //! A [`Summary`] counts the changes of a history.
 //!
@@ -26,13 +26,18 @@ mod truncation;
 use std::path::PathBuf;
 
 pub use controller::{BulkChange, ControllerGap};
-pub use history::{BrokerChange, Direction, Election, History, IsrChange, Partition, Status};
-pub use input::{EventLine, Input};
+pub use history::{
+    IsrChangeStatus, IsrMove, LoggedBrokerChange, LoggedElection, LoggedHistory, LoggedIsrChange,
+    Partition,
+};
+pub use input::{EventLine, LogInput};
 pub use line::{Author, NO_LEADER, Offsets};
-pub use message::Message;
+pub use message::LinePattern;
 pub use scan::{Ids, Name, Period, format_time, number_after, parse_time};
-pub use summary::{Burst, Counts, ElectionGroup, FollowerCounts, LeaderCounts, Repeated, Summary};
-pub use truncation::Truncation;
+pub use summary::{
+    ElectionGroup, FollowerCounts, IsrChangeBurst, LeaderCounts, Repeated, ReplicaCounts, Summary,
+};
+pub use truncation::LoggedTruncation;
 
 /// A log file cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -56,11 +61,11 @@ pub enum Error {
 /// The content of a set of log files.
 pub struct Logs {
     /// The files, the counts of their lines, and their warnings.
-    pub input: Input,
+    pub input: LogInput,
     /// The ISR changes, elections and broker events.
-    pub history: History,
+    pub history: LoggedHistory,
     /// The truncations of replicas, in order of time.
-    pub truncations: Vec<Truncation>,
+    pub truncations: Vec<LoggedTruncation>,
 }
 
 impl Logs {
@@ -69,11 +74,11 @@ impl Logs {
     /// # Errors
     /// If a file cannot be read or exceeds a limit. A line that cannot be parsed is no error.
     pub fn read(paths: &[PathBuf]) -> Result<Self, Error> {
-        let mut input = Input::read(paths)?;
+        let mut input = LogInput::read(paths)?;
         history::name_topics(&mut input.entries);
         history::correct_skew(&mut input.entries);
         Ok(Logs {
-            history: History::of(&input.entries),
+            history: LoggedHistory::of(&input.entries),
             truncations: truncation::truncations(&input),
             input,
         })

@@ -18,7 +18,7 @@ pub const NO_LEADER: i32 = -1;
 /// The fact that a log line states.
 #[derive(Clone, Debug)]
 pub(crate) enum LogEvent {
-    Proposal(Name, Proposal),
+    Proposal(Name, LoggedProposal),
     /// The last proposal of this leader failed.
     Refusal(Name, i32),
     State(Name, State),
@@ -45,7 +45,7 @@ pub(crate) enum LogEvent {
 
 /// A leader begins to change the ISR.
 #[derive(Clone, Debug)]
-pub(crate) struct Proposal {
+pub(crate) struct LoggedProposal {
     pub leader: i32,
     pub from: Ids,
     pub to: Ids,
@@ -91,7 +91,7 @@ pub(crate) struct State {
     pub partition_epoch: Option<i32>,
     pub author: Author,
     /// The writer, if the line says that it becomes leader or follower.
-    pub role: Option<RoleChange>,
+    pub role: Option<LoggedRoleChange>,
     /// Whether a ZooKeeper controller creates the partition.
     pub is_created: bool,
     /// Whether a ZooKeeper controller replaces a leader that is gone.
@@ -104,7 +104,7 @@ pub(crate) struct State {
 
 /// A broker that becomes leader or follower.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RoleChange {
+pub(crate) struct LoggedRoleChange {
     pub broker: i32,
     /// The broker's log end offset at that time.
     pub leo: i64,
@@ -227,7 +227,7 @@ pub(crate) fn proposal(line: &str) -> Option<Vec<LogEvent>> {
     let is_direct = to.len() > from.len() || !rest.starts_with('.');
     Some(vec![LogEvent::Proposal(
         name,
-        Proposal {
+        LoggedProposal {
             leader,
             from,
             to,
@@ -293,7 +293,7 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         },
         leader_epoch: Some(epoch),
         partition_epoch: id_after(line, "partition epoch "),
-        role: Some(RoleChange {
+        role: Some(LoggedRoleChange {
             broker,
             leo: offset(line, "from offset ")?,
         }),

@@ -1,7 +1,7 @@
 //! Groups warnings and errors by their wording.
 //!
 //! The *wording* of a line is the set of its words without a digit. So "Error for partition t-0 at offset 5" and
-//! "Error for partition t-1 at offset 9" form one [`Message`] with a count of 2. It quotes the earlier line.
+//! "Error for partition t-1 at offset 9" form one [`LinePattern`] with a count of 2. It quotes the earlier line.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -23,7 +23,7 @@ const PEER_MARKS: [&str; 5] = ["leaderId=", " node ", "to broker ", "(id: ", "No
 ///
 /// Lines about connections to different nodes are in different groups.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Message {
+pub struct LinePattern {
     /// The log level, such as `WARN`; `None` if the line has none.
     pub level: Option<&'static str>,
     /// The number of lines in the group.
@@ -54,12 +54,12 @@ pub(crate) struct Groups {
 struct Group {
     /// The number of groups before this one. It breaks ties, so the order does not depend on the hash map.
     position: usize,
-    message: Message,
+    message: LinePattern,
 }
 
 impl Groups {
     /// Adds one line. `line.text` has its whole message.
-    pub(crate) fn add(&mut self, mut line: Message) {
+    pub(crate) fn add(&mut self, mut line: LinePattern) {
         let text = line.text.as_str();
         let peers = PEER_MARKS.map(|mark| id_after(text, mark));
         let exception = line.exception.as_deref();
@@ -75,7 +75,7 @@ impl Groups {
         line.exception = exception.map(quote);
         let empty = Group {
             position,
-            message: Message::default(),
+            message: LinePattern::default(),
         };
         let group = &mut self.by_key.entry(key).or_insert(empty).message;
 
@@ -95,7 +95,7 @@ impl Groups {
     }
 
     /// Returns the groups by level, and then in order of time.
-    pub(crate) fn sorted(self) -> Vec<Message> {
+    pub(crate) fn sorted(self) -> Vec<LinePattern> {
         let groups = self.by_key.into_values().sorted_by_key(|group| {
             let message = &group.message;
             // `LEVELS` begins with the most serious one. Lines without a level come before all others.

@@ -110,7 +110,7 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
         [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(compressed(file))),
         // The second pattern is a skippable frame, with which `pzstd` starts a file.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            Box::new(zstd::Frames::new(BufReader::new(compressed(file))))
+            Box::new(zstd::ZstdFrames::new(BufReader::new(compressed(file))))
         }
         // These are xz, bzip2 and zip.
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
@@ -172,14 +172,14 @@ mod zstd {
     const EMPTY_FRAME: [u8; 9] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0, 1, 0, 0];
 
     /// Decodes all frames of a file. The streaming decoder of `ruzstd` stops after the first.
-    pub(crate) struct Frames<R> {
+    pub(crate) struct ZstdFrames<R> {
         source: io::Chain<&'static [u8], R>,
         decoder: FrameDecoder,
     }
 
-    impl<R: BufRead> Frames<R> {
+    impl<R: BufRead> ZstdFrames<R> {
         pub(crate) fn new(source: R) -> Self {
-            Frames {
+            ZstdFrames {
                 // `ruzstd` limits the window, and so its memory, only from the second frame on.
                 source: EMPTY_FRAME.as_slice().chain(source),
                 decoder: FrameDecoder::new(),
@@ -200,7 +200,7 @@ mod zstd {
         }
     }
 
-    impl<R: BufRead> Read for Frames<R> {
+    impl<R: BufRead> Read for ZstdFrames<R> {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
             while self.decoder.can_collect() == 0 {
                 if !self.decoder.is_finished() {
@@ -225,7 +225,7 @@ mod zstd {
         const TWO_FRAMES: &[u8] = include_bytes!("../tests/two-frames.log.zst");
 
         fn decode(bytes: &[u8]) -> io::Result<String> {
-            io::read_to_string(Frames::new(bytes))
+            io::read_to_string(ZstdFrames::new(bytes))
         }
 
         #[test]

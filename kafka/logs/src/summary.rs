@@ -1,4 +1,4 @@
-//! Counts the ISR changes and elections of a [`History`].
+//! Counts the ISR changes and elections of a [`LoggedHistory`].
 //!
 //! The unit of counting is a [`Row`]: one replica that leaves or joins. A change from the ISR 1,2,3 to 1 has two rows.
 //! The [`Summary`] groups the same rows by leader, by follower, by time and by replica.
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::history::{Direction, History, IsrChange, Status};
+use super::history::{IsrChangeStatus, IsrMove, LoggedHistory, LoggedIsrChange};
 use super::line::Author;
 use super::scan::{Name, Period};
 
@@ -18,16 +18,16 @@ const TOGETHER_MS: i64 = 1_000;
 
 /// Numbers of replicas. A line that removes two replicas counts twice.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-pub struct Counts {
+pub struct ReplicaCounts {
     /// Removals that took effect.
     pub left: u64,
     /// Additions that took effect.
     pub joined: u64,
-    /// The part of `left` and `joined` that is [`Status::Written`].
+    /// The part of `left` and `joined` that is [`IsrChangeStatus::Written`].
     pub written: u64,
-    /// Removals and additions that are [`Status::Proposed`].
+    /// Removals and additions that are [`IsrChangeStatus::Proposed`].
     pub proposed: u64,
-    /// Removals and additions that are [`Status::Refused`].
+    /// Removals and additions that are [`IsrChangeStatus::Refused`].
     pub refused: u64,
     /// The longest time from a removal to the replica's return.
     pub absence_ms_max: Option<i64>,
@@ -41,7 +41,7 @@ pub struct LeaderCounts {
     /// The node that made or proposed the changes.
     pub author: Author,
     /// The totals of all partitions.
-    pub counts: Counts,
+    pub counts: ReplicaCounts,
 }
 
 /// The changes of one broker's replicas.
@@ -50,7 +50,7 @@ pub struct FollowerCounts {
     /// The id of the broker that left or joined.
     pub broker: i32,
     /// The totals of all partitions.
-    pub counts: Counts,
+    pub counts: ReplicaCounts,
 }
 
 /// A replica that left more than once, or whose removal was proposed more than once without effect.
@@ -66,18 +66,18 @@ pub struct Repeated {
     /// `None` unless two of them have a known time.
     pub interval_ms: Option<(i64, i64)>,
     /// All changes of this replica, including its returns.
-    pub counts: Counts,
+    pub counts: ReplicaCounts,
 }
 
 /// Two or more removals, or additions, with at most a second between them. A proposal gives the time.
 #[derive(Serialize)]
-pub struct Burst {
+pub struct IsrChangeBurst {
     /// The time from the first change to the last.
     pub period: Option<Period>,
     /// Whether the replicas joined. Otherwise they left.
     pub is_expansion: bool,
     /// The outcome of all these changes. `Confirmed` includes `Written`.
-    pub status: Status,
+    pub status: IsrChangeStatus,
     /// The broker ids of the partitions' leaders; `None` stands for an unknown one.
     pub leaders: BTreeSet<Option<i32>>,
     /// The number of changes of each broker.
@@ -91,9 +91,9 @@ pub struct Burst {
 /// The elections that have the same old and new leader.
 #[derive(Serialize)]
 pub struct ElectionGroup {
-    /// The old leader, as in [`Election`](super::Election).
+    /// The old leader, as in [`LoggedElection`](super::LoggedElection).
     pub from: Option<i32>,
-    /// The new leader, as in [`Election`](super::Election).
+    /// The new leader, as in [`LoggedElection`](super::LoggedElection).
     pub to: Option<i32>,
     /// Unclean elections form their own groups.
     pub is_unclean: bool,
@@ -113,7 +113,7 @@ pub struct ElectionGroup {
 #[derive(Serialize)]
 pub struct Summary {
     /// The totals of the whole cluster.
-    pub isr_changes: Counts,
+    pub isr_changes: ReplicaCounts,
     /// The fewest and the most records that a follower lacked when its leader removed it; `None` if no line says.
     pub records_behind: Option<(i64, i64)>,
     /// One entry for each pair of a leader and an author.
@@ -121,7 +121,7 @@ pub struct Summary {
     /// One entry for each broker that an ISR change names.
     pub by_follower: Vec<FollowerCounts>,
     /// Changes that closely followed each other.
-    pub together: Vec<Burst>,
+    pub together: Vec<IsrChangeBurst>,
     /// Replicas with more than one removal.
     pub left_repeatedly: Vec<Repeated>,
     /// Leader changes, by old and new leader.
@@ -130,9 +130,9 @@ pub struct Summary {
 
 /// One replica in an ISR change.
 struct Row<'a> {
-    change: &'a IsrChange,
+    change: &'a LoggedIsrChange,
     broker: i32,
-    direction: Direction,
+    direction: IsrMove,
     /// The time since the replica left, if it returns and both times are known.
     absence_ms: Option<i64>,
 }
@@ -140,7 +140,7 @@ struct Row<'a> {
 impl Row<'_> {
     /// Whether the replica really left the ISR.
     fn is_removal(&self) -> bool {
-        self.direction == Direction::Left && self.change.status.is_applied()
+        self.direction == IsrMove::Left && self.change.status.is_applied()
     }
 
     /// Returns how far the log of a removed replica ended before the leader's; `None` if the line lacks either.
@@ -167,7 +167,7 @@ fn group_by<T, K: Ord>(items: &[T], key: impl Fn(&T) -> K) -> impl Iterator<Item
 
 impl Summary {
     /// Counts all changes, including proposals that had no effect.
-    pub fn of(history: &History) -> Self {
+    pub fn of(history: &LoggedHistory) -> Self {
         let rows = rows(history);
         let by_leader = group_by(&rows, |row| {
             (row.change.leader, row.change.author_of(row.direction))
@@ -199,10 +199,10 @@ impl Summary {
 }
 
 /// Returns the replicas with several removals that took effect, or with several that did not.
-fn left_repeatedly(history: &History, rows: &[Row<'_>]) -> Vec<Repeated> {
+fn left_repeatedly(history: &LoggedHistory, rows: &[Row<'_>]) -> Vec<Repeated> {
     let mut repeated = Vec::new();
     for ((partition, broker), rows) in group_by(rows, |row| (row.change.partition, row.broker)) {
-        let removals = || rows.iter().filter(|row| row.direction == Direction::Left);
+        let removals = || rows.iter().filter(|row| row.direction == IsrMove::Left);
         let applied = removals().filter(|row| row.is_removal()).count();
         let without_effect = removals().count() - applied;
 
@@ -226,7 +226,7 @@ fn left_repeatedly(history: &History, rows: &[Row<'_>]) -> Vec<Repeated> {
 }
 
 /// Groups the elections by their old and new leader. The unclean ones come first.
-fn election_groups(history: &History) -> Vec<ElectionGroup> {
+fn election_groups(history: &LoggedHistory) -> Vec<ElectionGroup> {
     let name = |index: usize| history.partitions[index].name.clone();
     let by_leaders = group_by(&history.elections, |election| {
         (
@@ -258,7 +258,7 @@ fn election_groups(history: &History) -> Vec<ElectionGroup> {
 }
 
 /// Splits each ISR change into one row for each replica that leaves or joins.
-fn rows(history: &History) -> Vec<Row<'_>> {
+fn rows(history: &LoggedHistory) -> Vec<Row<'_>> {
     let mut rows = Vec::new();
     // The time at which each absent replica left; `None` if it is unknown.
     let mut left_at: BTreeMap<_, Option<i64>> = BTreeMap::new();
@@ -266,7 +266,7 @@ fn rows(history: &History) -> Vec<Row<'_>> {
         for (broker, direction) in change.replicas() {
             let replica = (change.partition, broker);
             let mut absence_ms = None;
-            if change.status.is_applied() && direction == Direction::Joined {
+            if change.status.is_applied() && direction == IsrMove::Joined {
                 let left_ms = left_at.remove(&replica).flatten();
                 if let Some(left_ms) = left_ms
                     && let Some(joined_ms) = change.exact_time()
@@ -288,16 +288,16 @@ fn rows(history: &History) -> Vec<Row<'_>> {
     rows
 }
 
-fn counts(rows: &[&Row<'_>]) -> Counts {
-    let mut counts = Counts::default();
+fn counts(rows: &[&Row<'_>]) -> ReplicaCounts {
+    let mut counts = ReplicaCounts::default();
     for row in rows {
         match row.change.status {
-            Status::Proposed => counts.proposed += 1,
-            Status::Refused => counts.refused += 1,
-            _ if row.direction == Direction::Joined => counts.joined += 1,
+            IsrChangeStatus::Proposed => counts.proposed += 1,
+            IsrChangeStatus::Refused => counts.refused += 1,
+            _ if row.direction == IsrMove::Joined => counts.joined += 1,
             _ => counts.left += 1,
         }
-        if row.change.status == Status::Written {
+        if row.change.status == IsrChangeStatus::Written {
             counts.written += 1;
         }
         counts.absence_ms_max = counts.absence_ms_max.max(row.absence_ms);
@@ -306,9 +306,9 @@ fn counts(rows: &[&Row<'_>]) -> Counts {
 }
 
 /// Returns the series of changes that have one direction and outcome, and came together. The largest comes first.
-fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
+fn bursts(rows: &[Row<'_>]) -> Vec<IsrChangeBurst> {
     let kind = |row: &Row<'_>| match row.change.status {
-        Status::Written => (row.direction, Status::Confirmed),
+        IsrChangeStatus::Written => (row.direction, IsrChangeStatus::Confirmed),
         status => (row.direction, status),
     };
 
@@ -328,9 +328,9 @@ fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
                     && change.new_isr.len() == 1
                     && change.leader == Some(change.new_isr[0])
             });
-            bursts.push(Burst {
+            bursts.push(IsrChangeBurst {
                 period: Period::of(burst.iter().map(|(at, _)| *at)),
-                is_expansion: direction == Direction::Joined,
+                is_expansion: direction == IsrMove::Joined,
                 status,
                 leaders: changes().map(|change| change.leader).collect(),
                 replicas: group_by(burst, |(_, row)| row.broker)

@@ -2,7 +2,7 @@
 //!
 //! Kafka logs only the new log end offset. The old one is in the line with which the broker became a follower.
 //! For example, a broker becomes a follower "from offset 120". Its fetcher and its log then each write a line about
-//! truncating to offset 100. The three lines give one [`Truncation`] of 20 records.
+//! truncating to offset 100. The three lines give one [`LoggedTruncation`] of 20 records.
 //!
 //! The fetcher's line is *routine*: it also appears if nothing is removed. So it only counts if another line shows
 //! that the log was longer.
@@ -11,7 +11,7 @@ use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 
-use super::input::{Entry, Input};
+use super::input::{Entry, LogInput};
 use super::line::{LogEvent, Logged, State, TruncationLine};
 use super::scan::Name;
 
@@ -24,7 +24,7 @@ const REPLICAS_MAX: usize = 32;
 
 /// A broker removed the end of its log. A field is `None` if the logs do not show it.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Truncation {
+pub struct LoggedTruncation {
     /// The time of the first line about it, in milliseconds since 1970.
     pub time_ms: Option<i64>,
     /// The partition whose replica was truncated.
@@ -45,7 +45,7 @@ pub struct Truncation {
 
 /// A truncation that may have removed nothing.
 struct Candidate<'a> {
-    truncation: Truncation,
+    truncation: LoggedTruncation,
     /// The lines about this truncation, in order of time.
     lines: Vec<&'a Entry>,
     /// Whether no line has shown yet that records were removed.
@@ -98,11 +98,11 @@ impl<'a> Roles<'a> {
 impl<'a> Candidate<'a> {
     fn new(name: &Name, line: &TruncationLine, entry: &Entry) -> Self {
         Candidate {
-            truncation: Truncation {
+            truncation: LoggedTruncation {
                 time_ms: entry.time(),
                 partition: name.clone(),
                 new_leo: line.to,
-                ..Truncation::default()
+                ..LoggedTruncation::default()
             },
             lines: Vec::new(),
             is_routine: true,
@@ -154,7 +154,7 @@ impl<'a> Candidate<'a> {
 }
 
 /// Returns the truncations that removed records, in order of time.
-pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
+pub(crate) fn truncations(input: &LogInput) -> Vec<LoggedTruncation> {
     let mut roles = Roles::default();
     let mut candidates: Vec<Candidate<'_>> = Vec::new();
     // The indexes of the recent candidates, by file, partition and new log end offset.

@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use crate::cards::CLIENTS;
 use crate::cluster::TIMEOUT;
 use crate::process::{Process, redirect};
-use crate::{Cluster, Error, Result, write};
+use crate::{Error, RealCluster, Result, write};
 
 /// `Clients.java` makes a key from the producer's index, followed by this many bits that count its records.
 const RECORD_NUMBER_BITS: u32 = 40;
@@ -79,7 +79,7 @@ impl Clients {
     ///
     /// # Errors
     /// If the clients cannot be started, exit, or are not ready within 120 s.
-    pub fn start(cluster: &mut Cluster<'_>) -> Result<Clients> {
+    pub fn start(cluster: &mut RealCluster<'_>) -> Result<Clients> {
         let plan = cluster.plan;
         let servers = cluster.servers();
         for (name, settings) in &plan.client_properties {
@@ -125,7 +125,7 @@ impl Clients {
     }
 
     /// Stops the clients, and returns their output.
-    pub(crate) fn finish(mut self, cluster: &mut Cluster<'_>) -> Result<ClientOutput> {
+    pub(crate) fn finish(mut self, cluster: &mut RealCluster<'_>) -> Result<ClientOutput> {
         // The end of their input tells the clients to stop.
         drop(self.process.child.stdin.take());
         self.wait_for(cluster, "done")?;
@@ -133,7 +133,7 @@ impl Clients {
     }
 
     /// Collects the output up to the line `expected`.
-    pub(crate) fn wait_for(&mut self, cluster: &mut Cluster<'_>, expected: &str) -> Result<()> {
+    pub(crate) fn wait_for(&mut self, cluster: &mut RealCluster<'_>, expected: &str) -> Result<()> {
         let mut is_found = false;
         cluster.wait(TIMEOUT, || {
             while !is_found {

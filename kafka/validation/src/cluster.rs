@@ -23,10 +23,10 @@ use crate::limits::card_limits;
 use crate::metadata::active_controller;
 use crate::network::dropped_pairs;
 use crate::process::{Process, Signal, redirect};
-use crate::proxy::{Gate, Proxy};
+use crate::proxy::{DelayHook, Proxy};
 use crate::recording::Startup;
 use crate::segments::FinalLog;
-use crate::{Action, Error, Kafka, Plan, Result, read, write};
+use crate::{Action, Error, Kafka, RealRunPlan, Result, read, write};
 
 /// The longest wait for a node or the clients.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -44,9 +44,9 @@ const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
 const PORTS: std::ops::Range<u16> = 21_000..32_000;
 
 /// The scenario's brokers, and their controllers or ZooKeeper server. Dropping it kills them and deletes their data.
-pub struct Cluster<'a> {
+pub struct RealCluster<'a> {
     pub(crate) kafka: &'a Kafka<'a>,
-    pub(crate) plan: &'a Plan,
+    pub(crate) plan: &'a RealRunPlan,
     /// Holds the settings, data and logs of all nodes, and is their working directory.
     pub folder: PathBuf,
     /// The times that nodes need to start. [`start`](Self::start) measures them.
@@ -63,24 +63,24 @@ pub struct Cluster<'a> {
     cards: Option<Cards>,
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> RealCluster<'a> {
     /// Chooses the ports. If there is a `gate`, all Kafka traffic passes through proxies that call it.
     ///
     /// # Errors
     /// If `folder` is not empty, or a port or a network namespace cannot be opened.
     pub fn new(
         kafka: &'a Kafka<'a>,
-        plan: &'a Plan,
+        plan: &'a RealRunPlan,
         folder: &Path,
-        gate: Option<Gate>,
-    ) -> Result<Cluster<'a>> {
+        gate: Option<DelayHook>,
+    ) -> Result<RealCluster<'a>> {
         if files(folder).is_ok_and(|files| !files.is_empty()) {
             return Err(Error::Invalid(format!("{} is not empty", folder.display())));
         }
         write(&folder.join("log4j2.xml"), kafka.log_config)?;
 
         let has_cards = plan.spec.has_shared_limits() || plan.spec.faults.iter().any(drops_packets);
-        let mut cluster = Cluster {
+        let mut cluster = RealCluster {
             kafka,
             plan,
             folder: folder.to_owned(),
@@ -97,7 +97,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Reserves a port for each node and each voter, and starts the proxies.
-    fn choose_ports(&mut self, gate: Option<Gate>) -> std::io::Result<()> {
+    fn choose_ports(&mut self, gate: Option<DelayHook>) -> std::io::Result<()> {
         let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
         let mut free = PORTS.step_by(2).filter_map(|port| {
             let lock = bind(port + 1)?;
@@ -538,7 +538,7 @@ fn replica_assignment(topic: &TopicSpec) -> String {
         .join(",")
 }
 
-impl Drop for Cluster<'_> {
+impl Drop for RealCluster<'_> {
     fn drop(&mut self) {
         self.kill_all();
         for id in self.plan.nodes() {

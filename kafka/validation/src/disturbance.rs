@@ -4,10 +4,10 @@
 //! the run incomplete. The limits below are judgements: lower ones reject sound runs, and higher ones miss delays.
 
 use isrlab_sim::history::Findings;
-use isrlab_sim::spec::{BrokerFault, Effect, LinkSet, Node, Stop};
+use isrlab_sim::spec::{BrokerFault, FaultEffect, LinkSet, Node, Stop};
 
 use crate::driver::Applied;
-use crate::plan::{Plan, early_wait_ms};
+use crate::plan::{RealRunPlan, early_wait_ms};
 use crate::recording::RecordedEvent;
 
 /// The longest delay of a signal.
@@ -21,7 +21,7 @@ const SESSIONS_AFTER_FAULT: u64 = 2;
 
 /// Returns one message for each sign. `responses` has the index of each admin action, and the time of its response.
 pub(crate) fn find(
-    plan: &Plan,
+    plan: &RealRunPlan,
     findings: &Findings,
     applied: &Applied,
     responses: &[(usize, i64)],
@@ -70,7 +70,7 @@ pub(crate) fn find(
 }
 
 /// Whether some fault of the scenario can explain that `broker` was fenced at this time.
-fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -> bool {
+fn is_fencing_planned(plan: &RealRunPlan, applied: &Applied, broker: i32, at_ms: u64) -> bool {
     let session_ms = plan.spec.replication.broker_session_timeout.as_millis();
     plan.spec.faults.iter().enumerate().any(|(index, fault)| {
         let is_target = applied.brokers.get(&index) == Some(&broker);
@@ -82,18 +82,17 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
 
         match &fault.effect {
             // A fault of a voter can delay the heartbeats and the fencing of any broker.
-            Effect::Brokers(_, BrokerFault::Stop(..)) | Effect::Restarts(..)
+            FaultEffect::Brokers(_, BrokerFault::Stop(..)) | FaultEffect::Restarts(..)
                 if !plan.combined.is_empty() =>
             {
                 has_started
             }
             _ if !plan.combined.is_empty() => is_recent,
             // A shutdown lasts until the broker reaches the controller.
-            Effect::Brokers(_, BrokerFault::Stop(Stop::Shutdown, _)) | Effect::Restarts(..) => {
-                is_target && has_started
-            }
-            Effect::Controller(..) => is_recent,
-            Effect::Links {
+            FaultEffect::Brokers(_, BrokerFault::Stop(Stop::Shutdown, _))
+            | FaultEffect::Restarts(..) => is_target && has_started,
+            FaultEffect::Controller(..) => is_recent,
+            FaultEffect::Links {
                 links: LinkSet::Between { from, to, .. },
                 ..
             } => {
@@ -119,7 +118,7 @@ mod tests {
                     producer = [{ name = 'p', rate = '1/s' }]\n\
                     fault = [{ name = 'cut', kind = 'partition', from = 2, to = 'controller', at = '10s', for = '10s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
-        let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+        let plan = RealRunPlan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
 
         let count = |broker, at_ms, longest_gap_ms, response_ms, stalled_at_ms| {
             let mut findings = Findings::default();

@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{
-    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, ManualElection, MirrorStop,
-    PartitionRef, Restart, Stop, Target,
+    BrokerFault, BrokerRef, FailoverCause, FaultEffect, FaultSpec, ManualElection, MirrorStop,
+    OperatorCommand, PartitionRef, Restart, Stop, Target,
 };
 
 use crate::clients::Clients;
 use crate::metadata::PartitionMetadata;
 use crate::recording::{RecordedAction, Startup};
-use crate::{Action, Cluster, Phase, Result};
+use crate::{Action, Phase, RealCluster, Result};
 
 /// The sleep between two rounds. A shorter one makes faults more punctual, and uses more of the processor.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -64,7 +64,7 @@ struct Node {
 }
 
 struct Driver<'a, 'b> {
-    cluster: &'a mut Cluster<'b>,
+    cluster: &'a mut RealCluster<'b>,
     clients: &'a mut Clients,
     started: Instant,
     nodes: BTreeMap<i32, Node>,
@@ -73,7 +73,7 @@ struct Driver<'a, 'b> {
 
 /// Applies each fault at its time after `started`. Returns when the scenario ends.
 pub(crate) fn apply_faults(
-    cluster: &mut Cluster<'_>,
+    cluster: &mut RealCluster<'_>,
     clients: &mut Clients,
     started: Instant,
 ) -> Result<Applied> {
@@ -192,8 +192,8 @@ impl Driver<'_, '_> {
         let end = at + fault.effect.active_time().as_millis();
 
         match fault.effect {
-            Effect::Admin(ref command) => self.administer(index, command),
-            Effect::Controller(how, _) => {
+            FaultEffect::Admin(ref command) => self.administer(index, command),
+            FaultEffect::Controller(how, _) => {
                 // A new process should be ready when the outage ends.
                 let starts_at = end.saturating_sub(self.cluster.startup.controller_ms);
                 let id = plan.controller;
@@ -206,7 +206,7 @@ impl Driver<'_, '_> {
                     self.kill(id, Some(starts_at))
                 }
             }
-            Effect::Mirror { how, .. } => {
+            FaultEffect::Mirror { how, .. } => {
                 let id = plan.mirror.expect("the scenario has a mirror");
                 match how {
                     _ if self.node(id).state == State::Stopped => self.skip(index),
@@ -217,11 +217,11 @@ impl Driver<'_, '_> {
                     }
                 }
             }
-            Effect::Brokers(
+            FaultEffect::Brokers(
                 Target::One(broker),
                 ref how @ (BrokerFault::Pause(_) | BrokerFault::Stop(..)),
             ) => self.apply_to_broker(index, broker, how, end),
-            Effect::Restarts(Target::One(BrokerRef::Id(id)), how) => {
+            FaultEffect::Restarts(Target::One(BrokerRef::Id(id)), how) => {
                 self.replace(index, at, id, how)
             }
             // The proxies and the cards apply the others.
@@ -322,7 +322,7 @@ impl Driver<'_, '_> {
     }
 
     /// Sends the commands of an admin action to `OperatorClients.java`.
-    fn administer(&mut self, index: usize, request: &Command) -> Result<()> {
+    fn administer(&mut self, index: usize, request: &OperatorCommand) -> Result<()> {
         let plan = self.cluster.plan;
         let controller = self.nodes[&plan.controller];
         if controller.state == State::Stopped || controller.paused_until.is_some() {
@@ -336,15 +336,15 @@ impl Driver<'_, '_> {
         };
 
         let line = match *request {
-            Command::Reassign(ref moves) => {
+            OperatorCommand::Reassign(ref moves) => {
                 for (&partition, replicas) in &moves.targets {
                     self.clients
                         .command(&command("reassign", partition, replicas))?;
                 }
                 return Ok(());
             }
-            Command::CancelReassignment(partition) => command("cancel", partition, &[]),
-            Command::Elect(ref partitions, how) => {
+            OperatorCommand::CancelReassignment(partition) => command("cancel", partition, &[]),
+            OperatorCommand::Elect(ref partitions, how) => {
                 let action = match how {
                     ManualElection::Preferred => "elect-preferred",
                     ManualElection::Unclean => "elect-unclean",
@@ -355,9 +355,11 @@ impl Driver<'_, '_> {
                 return Ok(());
             }
             // Every command names a partition, but this one only uses its topic.
-            Command::SetMinIsr(topic, value) => command("set-min-isr", (topic, 0), &[value as i32]),
+            OperatorCommand::SetMinIsr(topic, value) => {
+                command("set-min-isr", (topic, 0), &[value as i32])
+            }
             // Kafka elects only the preferred replica, so the operator first moves `leader` to the front.
-            Command::PreferLeader(partition, leader) => {
+            OperatorCommand::PreferLeader(partition, leader) => {
                 let mut state = self.metadata(partition)?.state().clone();
                 if state.removing.contains(&leader) {
                     return self.skip(index);

@@ -5,12 +5,12 @@
 //! the real cluster had the same event by then.
 
 use isrlab_logs::{Author, Logs, number_after, parse_time};
-use isrlab_sim::spec::{Command, Effect, FaultTrigger};
+use isrlab_sim::spec::{FaultEffect, FaultTrigger, OperatorCommand};
 
-use crate::Plan;
+use crate::RealRunPlan;
 use crate::driver::Applied;
 use crate::history::Observations;
-use crate::metadata::PartitionState;
+use crate::metadata::RecordedPartitionState;
 
 /// One occurrence of a fault, or a fault that never started.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ pub enum FaultStatus {
 
 /// Returns the results in the order of the scenario's faults.
 pub(crate) fn results(
-    plan: &Plan,
+    plan: &RealRunPlan,
     applied: &Applied,
     seen: &Observations<'_>,
     logs: &Logs,
@@ -79,7 +79,8 @@ pub(crate) fn results(
                 .filter(|response| response.number == index as i64)
                 .partition(|response| response.detail.is_empty());
             // Most partitions of a topic may need no election, so one success is enough.
-            let is_election = matches!(fault.effect, Effect::Admin(Command::Elect(..)));
+            let is_election =
+                matches!(fault.effect, FaultEffect::Admin(OperatorCommand::Elect(..)));
             let has_elected = is_election && !successes.is_empty();
             let error = errors.first().filter(|_| !has_elected);
 
@@ -185,8 +186,8 @@ fn events(
 /// Returns the subject of a partition's change; `None` if the change is no event of this kind.
 fn subject_of_change(
     kind: FaultTrigger,
-    old: &PartitionState,
-    new: &PartitionState,
+    old: &RecordedPartitionState,
+    new: &RecordedPartitionState,
 ) -> Option<i32> {
     let only_in = |one: &[i32], other: &[i32]| one.iter().copied().find(|id| !other.contains(id));
     match kind {
@@ -213,7 +214,7 @@ mod tests {
                     fault = [{ name = 'f', kind = 'crash', broker = 'subject', after = 'broker-fenced', at = '0s' },\n\
                     { name = 'p', kind = 'pause', broker = 2, at = '1s', for = '20s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
-        let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+        let plan = RealRunPlan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
         let is_applied = |(second, broker): (u8, u8)| {
             let log = format!("[2000-01-01 00:00:{second:02},000] broker {broker}, fenced=1,");
             let seen = Observations {

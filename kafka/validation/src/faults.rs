@@ -5,7 +5,9 @@
 
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, FaultSpec, Impairment, Schedule};
+use isrlab_sim::spec::{
+    BrokerFault, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, Impairment,
+};
 
 use crate::recording::FaultStart;
 use crate::{Error, Result};
@@ -54,7 +56,7 @@ pub(crate) fn advice(kind: FaultKind) -> &'static str {
 pub(crate) fn drops_packets(fault: &FaultSpec) -> bool {
     matches!(
         fault.effect,
-        Effect::Links {
+        FaultEffect::Links {
             how: Impairment::Drop,
             ..
         }
@@ -65,7 +67,7 @@ pub(crate) fn drops_packets(fault: &FaultSpec) -> bool {
 pub(crate) fn is_network_fault(fault: &FaultSpec) -> bool {
     matches!(
         fault.effect,
-        Effect::Links { .. } | Effect::Brokers(_, BrokerFault::MetadataDelay(_))
+        FaultEffect::Links { .. } | FaultEffect::Brokers(_, BrokerFault::MetadataDelay(_))
     )
 }
 
@@ -96,14 +98,14 @@ pub(crate) fn at_fixed_times(
         // The role `subject` becomes the broker that had it in the simulation.
         let mut effect = fault.effect.clone();
         if let Some(id) = start.subject
-            && let Effect::Brokers(target, _) | Effect::Restarts(target, _) = &mut effect
+            && let FaultEffect::Brokers(target, _) | FaultEffect::Restarts(target, _) = &mut effect
         {
             *target = id.into();
         }
 
         Ok(FaultSpec {
             name: format!("{}-{index}", fault.name),
-            schedule: Schedule::once(SimTime::from_millis(start.at_ms)),
+            schedule: FaultSchedule::once(SimTime::from_millis(start.at_ms)),
             effect,
         })
     };

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use crate::build::{all_files, files, name};
 use crate::cards::{CLIENTS, Cards};
 use crate::faults::drops_packets;
-use crate::{Build, Error, Monitor, Phase, Plan, Result, Version, write};
+use crate::{Build, Error, Phase, RealRunPlan, Result, RunControl, Version, write};
 
 /// The oldest version of Java that the harness accepts. The clients are compiled for it.
 const JAVA_VERSION_MIN: i64 = 17;
@@ -57,7 +57,7 @@ pub struct Kafka<'a> {
     pub(crate) version: Version,
     /// The names of the fixes in these classes.
     pub(crate) fixes: Vec<&'static str>,
-    pub(crate) monitor: Monitor<'a>,
+    pub(crate) monitor: RunControl<'a>,
 }
 
 impl<'a> Kafka<'a> {
@@ -65,7 +65,7 @@ impl<'a> Kafka<'a> {
     ///
     /// # Errors
     /// If a program or a jar is missing, a fix does not fit, or Maven or `javac` fails.
-    pub fn open(build: &Build, plan: &Plan, monitor: Monitor<'a>) -> Result<Kafka<'a>> {
+    pub fn open(build: &Build, plan: &RealRunPlan, monitor: RunControl<'a>) -> Result<Kafka<'a>> {
         let checked = check_machine(plan);
         // An interruption can make the check fail, so it takes precedence.
         monitor.check().and(checked)?;
@@ -139,7 +139,7 @@ fn apply_fixes(
     build: &Build,
     entries: &[PathBuf],
     work: &Path,
-    monitor: Monitor<'_>,
+    monitor: RunControl<'_>,
 ) -> Result<PathBuf> {
     if !entries.iter().any(|jar| name(jar).starts_with("javassist")) {
         return Err(Error::Invalid(
@@ -161,7 +161,7 @@ fn apply_fixes(
 }
 
 /// Fails if this machine lacks Java, or a network feature that the plan needs.
-fn check_machine(plan: &Plan) -> Result<()> {
+fn check_machine(plan: &RealRunPlan) -> Result<()> {
     if !cfg!(unix) {
         return Err(Error::Invalid(
             "real brokers need Linux or macOS; on Windows, use WSL".to_owned(),
@@ -191,7 +191,7 @@ fn check_machine(plan: &Plan) -> Result<()> {
 }
 
 /// Returns Kafka's jars. A release is downloaded, and a folder is checked for the jars that the plan needs.
-fn jars(build: &Build, plan: &Plan, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
+fn jars(build: &Build, plan: &RealRunPlan, monitor: RunControl<'_>) -> Result<Vec<PathBuf>> {
     let version = &build.version.name;
     // A repository may have a release without MirrorMaker 2.
     let tools = if plan.mirror.is_some() {
@@ -243,7 +243,7 @@ fn cache_folder() -> Result<PathBuf> {
 }
 
 /// Returns the jars of `pom.xml` from the user's cache. A folder gets its final name only when it is complete.
-fn download(name: &str, properties: &str, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
+fn download(name: &str, properties: &str, monitor: RunControl<'_>) -> Result<Vec<PathBuf>> {
     let cache = cache_folder()?;
     let pom = include_str!("../pom.xml");
     let key = Sha256::digest([pom, properties].concat());

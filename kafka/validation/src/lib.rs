@@ -1,11 +1,11 @@
 //! Runs scenarios on real Kafka clusters, for `isrlab reproduce`, and compares them with the simulator.
 //!
-//! [`Build`] finds the jars. [`Plan`] translates a scenario into Kafka's settings, a load and a schedule of faults.
-//! [`Kafka`] prepares both. [`record`] runs the plan on a local [`Cluster`], and passes what happened to the
+//! [`Build`] finds the jars. [`RealRunPlan`] translates a scenario into Kafka's settings, a load and a schedule of faults.
+//! [`Kafka`] prepares both. [`record`] runs the plan on a local [`RealCluster`], and passes what happened to the
 //! simulator's history checker. [`compare`] needs no Java.
 //!
 //! The code that runs real brokers is called the *harness*. Before the scenario starts, its clients send records that
-//! do not count: the *warm-up*. Afterwards, [`Trigger`] judges whether the run has tested its scenario.
+//! do not count: the *warm-up*. Afterwards, [`RequiredEvents`] judges whether the run has tested its scenario.
 
 mod build;
 mod cards;
@@ -37,15 +37,15 @@ use std::path::Path;
 
 pub use build::{Build, Version};
 pub use clients::Clients;
-pub use cluster::{Cluster, format_log_dir};
+pub use cluster::{RealCluster, format_log_dir};
 pub use effects::{FaultResult, FaultStatus};
 pub use error::{Error, Result};
 pub use kafka::Kafka;
-pub use plan::Plan;
-pub use process::{Monitor, Phase};
+pub use plan::RealRunPlan;
+pub use process::{Phase, RunControl};
 pub use recording::Action;
 pub use run::{RealRun, record};
-pub use verdict::Trigger;
+pub use verdict::RequiredEvents;
 
 /// Reads a text file.
 ///

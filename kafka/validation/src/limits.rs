@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{
-    BrokerFault, BrokerSpec, ClusterSpec, ConsumerSpec, Device, Effect, ThrottleSide,
+    BrokerFault, BrokerSpec, ClusterSpec, ConsumerSpec, Device, FaultEffect, ThrottleSide,
 };
 use itertools::Itertools;
 
@@ -43,7 +43,7 @@ pub(crate) fn card_limits(
     now: SimTime,
 ) -> [Option<u64>; 2] {
     let slowed = spec.faults.iter().filter_map(|fault| match &fault.effect {
-        Effect::Brokers(
+        FaultEffect::Brokers(
             target,
             BrokerFault::Limit {
                 device: Device::Card,

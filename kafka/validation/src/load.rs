@@ -10,12 +10,12 @@ use isrlab_scenarios::Scenario;
 use itertools::Itertools;
 
 use crate::limits::{starts_late, throttle_rates};
-use crate::plan::{Arrival, Plan};
+use crate::plan::{Arrival, RealRunPlan};
 
 /// The warm-up has the scenario's mean rate, but its gaps stay in this range of nanoseconds.
 const WARM_UP_GAP_NS: Range<u64> = 5_000_000..100_000_000;
 
-impl Plan {
+impl RealRunPlan {
     /// Returns the name and the content of each client's properties file.
     pub(crate) fn client_files(
         &self,

@@ -1,7 +1,7 @@
 //! The leaders, replicas and ISRs of a real cluster, from the logs of its nodes. Times are milliseconds since 1970.
 //!
 //! With KRaft, the controller logs each change with the fields that differ, as in `isr: [1, 2] -> [1]`. Applying these
-//! lines to the initial state gives every [`PartitionState`]. The brokers' own lines show when they began to lead.
+//! lines to the initial state gives every [`RecordedPartitionState`]. The brokers' own lines show when they began to lead.
 //! With ZooKeeper, both come from the history that [`Logs`] has rebuilt.
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use isrlab_logs::{Logs, NO_LEADER, number_after, parse_time};
 use isrlab_protocol::Offset;
 use itertools::Itertools;
 
-use crate::Plan;
+use crate::RealRunPlan;
 
 /// The start of the logger's name in each line of a KRaft controller.
 const CONTROLLER_LOGGERS: &str = "(org.apache.kafka.controller.";
@@ -21,7 +21,7 @@ const BECOMES_STANDBY: [&str; 2] = ["Renouncing the leadership", "Creating new Q
 
 /// The controller's state of one partition, from `time_ms` on.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PartitionState {
+pub(crate) struct RecordedPartitionState {
     pub time_ms: i64,
     pub leader: Option<i32>,
     pub leader_epoch: i32,
@@ -35,9 +35,9 @@ pub(crate) struct PartitionState {
     pub elr: Vec<i32>,
 }
 
-impl PartitionState {
+impl RecordedPartitionState {
     /// Returns the leader, if there is one and it did not lead in the `old` state.
-    pub(crate) fn elected_since(&self, old: &PartitionState) -> Option<i32> {
+    pub(crate) fn elected_since(&self, old: &RecordedPartitionState) -> Option<i32> {
         if self.leader == old.leader {
             None
         } else {
@@ -59,7 +59,7 @@ pub(crate) struct LeaderStart {
 /// The changes of one partition. Both lists are sorted by time, and begin with the topic's creation.
 #[derive(Clone, Debug)]
 pub(crate) struct PartitionMetadata {
-    pub states: Vec<PartitionState>,
+    pub states: Vec<RecordedPartitionState>,
     pub leader_starts: Vec<LeaderStart>,
     /// When a leader logged that it refused a batch for its sequence number. Not read with ZooKeeper.
     pub sequence_errors_ms: Vec<i64>,
@@ -69,11 +69,11 @@ impl PartitionMetadata {
     /// Returns a newly created partition. All replicas are in the ISR, and the first one leads.
     pub(crate) fn new(replicas: &[i32]) -> Self {
         PartitionMetadata {
-            states: vec![PartitionState {
+            states: vec![RecordedPartitionState {
                 leader: Some(replicas[0]),
                 replicas: replicas.to_vec(),
                 isr: replicas.to_vec(),
-                ..PartitionState::default()
+                ..RecordedPartitionState::default()
             }],
             sequence_errors_ms: Vec::new(),
             leader_starts: vec![LeaderStart {
@@ -87,7 +87,7 @@ impl PartitionMetadata {
 
     /// Reads the changes before `until` from the logs of a KRaft cluster. `logs` has pairs of a node and its log.
     pub(crate) fn from_kraft(
-        plan: &Plan,
+        plan: &RealRunPlan,
         partition: usize,
         logs: &[(i32, String)],
         until: i64,
@@ -103,7 +103,12 @@ impl PartitionMetadata {
     }
 
     /// Takes the changes before `until` from the logs of a cluster with ZooKeeper.
-    pub(crate) fn from_zookeeper(plan: &Plan, partition: usize, logs: &Logs, until: i64) -> Self {
+    pub(crate) fn from_zookeeper(
+        plan: &RealRunPlan,
+        partition: usize,
+        logs: &Logs,
+        until: i64,
+    ) -> Self {
         let history = &logs.history;
         let name = plan.partition_name(partition);
         let is_ours = |index: usize| history.partitions[index].name.to_string() == name;
@@ -126,7 +131,7 @@ impl PartitionMetadata {
         // An ISR change and an election in the same millisecond give one state.
         let times = changes.keys().merge(elections.keys()).dedup().flatten();
         for &time_ms in times {
-            let mut state = PartitionState {
+            let mut state = RecordedPartitionState {
                 time_ms,
                 ..metadata.state().clone()
             };
@@ -162,7 +167,7 @@ impl PartitionMetadata {
     }
 
     /// Returns the latest state.
-    pub(crate) fn state(&self) -> &PartitionState {
+    pub(crate) fn state(&self) -> &RecordedPartitionState {
         self.states.last().expect("there is a first state")
     }
 
@@ -190,7 +195,7 @@ impl PartitionMetadata {
 
             let old = self.state();
             let list = |field, old: &[i32]| new_value(line, field).map_or(old.to_vec(), parse_ids);
-            self.states.push(PartitionState {
+            self.states.push(RecordedPartitionState {
                 time_ms,
                 leader: number("leader").map_or(old.leader, |id| (id >= 0).then_some(id as i32)),
                 leader_epoch: number("leaderEpoch").map_or(old.leader_epoch, |epoch| epoch as i32),

@@ -12,14 +12,16 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node};
+use isrlab_sim::engine::{RandomStream, SimDuration, SimTime, Streams};
+use isrlab_sim::spec::{
+    BrokerFault, ClusterSpec, FaultEffect, Impairment, LinkSet, LinkSpec, Node,
+};
 use itertools::{Itertools, iproduct};
 
 use crate::cards::CLIENTS;
 use crate::faults::{drops_packets, is_network_fault, period};
 use crate::limits::has_share_group_or_mirror;
-use crate::proxy::{Direction, Gate, Message};
+use crate::proxy::{DelayHook, ProxiedMessage, ProxyDirection};
 
 /// The latency of a link to a broker, if the scenario sets none.
 const BROKER_LATENCY: SimDuration = SimDuration::from_micros(500);
@@ -64,7 +66,7 @@ pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
     }
     if obstacle_to_dropping(spec).is_some() {
         for fault in &mut spec.faults {
-            if let Effect::Links {
+            if let FaultEffect::Links {
                 how: how @ Impairment::Drop,
                 ..
             } = &mut fault.effect
@@ -80,7 +82,7 @@ pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
 pub(crate) fn obstacle_to_dropping(spec: &ClusterSpec) -> Option<&'static str> {
     // All clients run in one process, so they have one address.
     let separates_clients = spec.faults.iter().any(|fault| {
-        let Effect::Links {
+        let FaultEffect::Links {
             links: LinkSet::Between { from, to, .. },
             ..
         } = &fault.effect
@@ -127,7 +129,7 @@ pub(crate) fn dropped_pairs(
 
     let mut pairs = BTreeSet::new();
     for fault in &spec.faults {
-        let Effect::Links { links, .. } = &fault.effect else {
+        let FaultEffect::Links { links, .. } = &fault.effect else {
             continue;
         };
         let LinkSet::Between {
@@ -201,14 +203,14 @@ pub(crate) fn gate(
     spec: ClusterSpec,
     controller: Option<i32>,
     start: Arc<OnceLock<Instant>>,
-) -> Option<Gate> {
+) -> Option<DelayHook> {
     if !needs_proxies(&spec) {
         return None;
     }
 
     let released = spec.end_of_load() + RELEASE_DELAY;
     let random = Mutex::new(Streams::new(0).stream("proxies", "latency"));
-    Some(Arc::new(move |message: &Message| {
+    Some(Arc::new(move |message: &ProxiedMessage| {
         // Nothing is delayed during the warm-up.
         let Some(&start) = start.get() else { return };
 
@@ -236,7 +238,7 @@ pub(crate) fn gate(
 
         // A broker fetches metadata on a connection of its own.
         let metadata_delays = spec.faults.iter().filter(|fault| {
-            let Effect::Brokers(target, BrokerFault::MetadataDelay(_)) = &fault.effect else {
+            let FaultEffect::Brokers(target, BrokerFault::MetadataDelay(_)) = &fault.effect else {
                 return false;
             };
             target.ids() == client_broker.as_slice()
@@ -256,27 +258,27 @@ pub(crate) fn gate(
 fn arrival(
     spec: &ClusterSpec,
     ends: [&Node; 2],
-    direction: Direction,
+    direction: ProxyDirection,
     sent: SimTime,
-    random: &mut Stream,
+    random: &mut RandomStream,
 ) -> SimTime {
     let link = link_between(spec, ends);
     let latency = match direction {
-        Direction::Request => link.request_latency,
-        Direction::Response => link.response_latency,
+        ProxyDirection::Request => link.request_latency,
+        ProxyDirection::Response => link.response_latency,
     };
     let mut latency = latency.sample(random);
 
     let is_affected = |links: &LinkSet| {
         let [requests, responses] = links.directions(ends);
         match direction {
-            Direction::Request => requests,
-            Direction::Response => responses,
+            ProxyDirection::Request => requests,
+            ProxyDirection::Response => responses,
         }
     };
     let mut held_until = sent;
     for fault in &spec.faults {
-        if let Effect::Links { links, how, .. } = &fault.effect
+        if let FaultEffect::Links { links, how, .. } = &fault.effect
             && period(fault).contains(&sent)
             && is_affected(links)
         {
@@ -322,7 +324,7 @@ mod tests {
                  fault = [{{ name = 'f', kind = 'partition', {sides}, at = '1s', for = '1s' }}]"
             );
             let scenario = isrlab_scenarios::Scenario::parse(&text, "cut").unwrap();
-            let plan = crate::Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+            let plan = crate::RealRunPlan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
             assert_eq!(plan.notes.len(), usize::from(needs_proxies(&plan.spec)));
             dropped_pairs(&plan.spec, Some(3), SimTime::from_secs(second))
                 .into_iter()
@@ -355,9 +357,9 @@ mod tests {
             .as_millis()
         };
         assert_eq!(
-            [500, 1_500, 2_500].map(|ms| arrives(3, Direction::Request, ms)),
+            [500, 1_500, 2_500].map(|ms| arrives(3, ProxyDirection::Request, ms)),
             [501, 2_000, 2_501]
         );
-        assert_eq!(arrives(2, Direction::Response, 1_500), 1_507);
+        assert_eq!(arrives(2, ProxyDirection::Response, 1_500), 1_507);
     }
 }

@@ -1,11 +1,11 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 //!
-//! The harness, which starts real brokers and injects the faults, follows a fixed schedule. So [`Plan::new`] simulates
+//! The harness, which starts real brokers and injects the faults, follows a fixed schedule. So [`RealRunPlan::new`] simulates
 //! the scenario once, and takes from that run when each record is sent and each fault starts. It also renders the
 //! settings of the brokers, topics and clients.
 //!
 //! Most of this file consists of checks, which pass a list of unsupported features to [`reject`]. A scenario key that
-//! real brokers merely ignore causes a note ([`Plan::notes`]) instead of an error.
+//! real brokers merely ignore causes a note ([`RealRunPlan::notes`]) instead of an error.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::history::{CheckerConfig, Findings};
 use isrlab_sim::spec::clock::TimestampUnit;
 use isrlab_sim::spec::{
-    BrokerFault, BrokerRef, BrokerSpec, ClusterSpec, Effect, FaultSpec, FaultTrigger, LinkSet,
+    BrokerFault, BrokerRef, BrokerSpec, ClusterSpec, FaultEffect, FaultSpec, FaultTrigger, LinkSet,
     Node, PartitionRef, PartitionStart, Retention, Target, TimerPhases, TopicSpec,
 };
 use isrlab_sim::{RunOptions, Simulation};
@@ -48,7 +48,7 @@ const DELAY_MAX: SimDuration = SimDuration::from_millis(10);
 const STARTUP_MAX: SimDuration = SimDuration::from_secs(8);
 
 /// The settings of a real cluster and its clients, and the schedule of its faults.
-pub struct Plan {
+pub struct RealRunPlan {
     /// The name of the scenario.
     pub(crate) name: String,
     /// The node id of the controller or of the ZooKeeper server. In KRaft's combined mode, this is the id of the
@@ -152,7 +152,7 @@ impl Observer for Schedule {
     }
 }
 
-impl Plan {
+impl RealRunPlan {
     /// Translates `scenario` for a real cluster of this Kafka version.
     ///
     /// One simulated run with the scenario's seed decides everything that the scenario leaves open:
@@ -163,7 +163,7 @@ impl Plan {
     ///
     /// # Errors
     /// [`Error::Invalid`] names the first feature that cannot be applied to a real cluster.
-    pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
+    pub fn new(scenario: &Scenario, version: &Version) -> Result<RealRunPlan> {
         let mut spec = scenario.cluster_spec(&version.profile)?;
         let adaptations = adaptations(&spec);
         adapt_to_harness(&mut spec);
@@ -210,7 +210,7 @@ impl Plan {
             .first_active
             .and_then(|voter| combined.get(voter));
 
-        let mut plan = Plan {
+        let mut plan = RealRunPlan {
             name: scenario.name().to_owned(),
             controller: active.copied().unwrap_or(controller_id),
             combined,
@@ -248,7 +248,7 @@ impl Plan {
         let has_admin_request = self
             .written_faults
             .iter()
-            .any(|fault| matches!(fault.effect, Effect::Admin(_)));
+            .any(|fault| matches!(fault.effect, FaultEffect::Admin(_)));
         if self.mirror.is_some() {
             "MirrorClients"
         } else if !self.spec.lag.share_groups.is_empty() {
@@ -403,14 +403,14 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
             ),
             (
                 "with an admin action",
-                has_fault(|fault| matches!(fault.effect, Effect::Admin(_))),
+                has_fault(|fault| matches!(fault.effect, FaultEffect::Admin(_))),
             ),
             (
                 "with a partition that needs proxies (for held packets, a latency, another fault of a link, or separated clients)",
                 has_fault(|fault| {
                     matches!(
                         fault.effect,
-                        Effect::Links {
+                        FaultEffect::Links {
                             links: LinkSet::Between { .. },
                             ..
                         }
@@ -424,8 +424,10 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
 
 fn affects_controller(fault: &FaultSpec) -> bool {
     match &fault.effect {
-        Effect::Controller(..) | Effect::Brokers(_, BrokerFault::MetadataDelay(_)) => true,
-        Effect::Links {
+        FaultEffect::Controller(..) | FaultEffect::Brokers(_, BrokerFault::MetadataDelay(_)) => {
+            true
+        }
+        FaultEffect::Links {
             links: LinkSet::Between { from, to, .. },
             ..
         } => from.iter().chain(to).any(|node| *node == Node::Controller),
@@ -688,7 +690,7 @@ fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
     let has_role = matches!(target, Some(Target::One(BrokerRef::LeaderOf { .. })));
     let has_id = matches!(target, Some(Target::One(BrokerRef::Id(_))));
     let needs_id = fault.effect.device().is_some()
-        || matches!(fault.effect, Effect::Restarts(..))
+        || matches!(fault.effect, FaultEffect::Restarts(..))
         || (has_role && is_network_fault(fault));
 
     let awaits_session = fault.schedule.after.is_some_and(|after| {
@@ -703,7 +705,7 @@ fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
             .concurrency
             .is_some_and(|most| most < moves.targets.len())
     });
-    let is_admin = matches!(fault.effect, Effect::Admin(_));
+    let is_admin = matches!(fault.effect, FaultEffect::Admin(_));
 
     reject(
         &format!("fault.{}", fault.name),

@@ -45,14 +45,14 @@ pub enum Phase {
 
 /// Lets the caller follow and stop a run.
 #[derive(Clone, Copy)]
-pub struct Monitor<'a> {
+pub struct RunControl<'a> {
     /// Ends every wait with [`Error::Interrupted`].
     pub stop: &'a AtomicBool,
     /// Receives each phase. The callback must return quickly, because faults wait for it.
     pub progress: &'a dyn Fn(Phase),
 }
 
-impl Monitor<'_> {
+impl RunControl<'_> {
     /// Fails with [`Error::Interrupted`] if the caller has stopped the run.
     pub(crate) fn check(self) -> Result<()> {
         if self.stop.load(Ordering::Relaxed) {

@@ -1,7 +1,7 @@
 //! A proxy in front of a broker or controller. It delays messages, and never changes or reorders them.
 //!
 //! A node advertises the port of its proxy, so clients and other nodes connect there. The proxy splits each connection
-//! into Kafka's messages, and calls the [`Gate`] before it passes one on. It parses a request only to find its sender.
+//! into Kafka's messages, and calls the [`DelayHook`] before it passes one on. It parses a request only to find its sender.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -20,24 +20,24 @@ const CLIENT_ID_AT: usize = 14;
 
 /// The way in which a message travels on its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Direction {
+pub(crate) enum ProxyDirection {
     Request,
     Response,
 }
 
 /// Describes a request or response that passes through a proxy.
 #[derive(Clone, Debug)]
-pub struct Message {
+pub struct ProxiedMessage {
     /// The `client.id` of the connection's latest request.
     pub client: String,
     /// The id of the node behind the proxy.
     pub server: i32,
-    pub(crate) direction: Direction,
+    pub(crate) direction: ProxyDirection,
     /// When the proxy received the message from its sender.
     pub sent: Instant,
 }
 
-impl Message {
+impl ProxiedMessage {
     /// Returns the broker whose replica fetcher opened the connection.
     pub(crate) fn follower(&self) -> Option<i32> {
         let rest = self.client.strip_prefix("broker-")?;
@@ -52,7 +52,7 @@ impl Message {
 }
 
 /// A callback that delays a message. The proxy forwards the message when the call returns.
-pub(crate) type Gate = Arc<dyn Fn(&Message) + Send + Sync>;
+pub(crate) type DelayHook = Arc<dyn Fn(&ProxiedMessage) + Send + Sync>;
 
 /// A thread that accepts connections on a local port, until this is dropped.
 pub(crate) struct Proxy {
@@ -62,7 +62,7 @@ pub(crate) struct Proxy {
 
 impl Proxy {
     /// Listens on a free port, and forwards each connection to the node `server` at `server_port`.
-    pub(crate) fn start(server: i32, server_port: u16, gate: Gate) -> io::Result<Proxy> {
+    pub(crate) fn start(server: i32, server_port: u16, gate: DelayHook) -> io::Result<Proxy> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let proxy = Proxy {
             port: listener.local_addr()?.port(),
@@ -86,8 +86,8 @@ impl Proxy {
                 let relay = |from, to, direction| {
                     forward(from, to, server, direction, client_id.clone(), gate.clone());
                 };
-                relay(client.clone(), node.clone(), Direction::Request);
-                relay(node, client, Direction::Response);
+                relay(client.clone(), node.clone(), ProxyDirection::Request);
+                relay(node, client, ProxyDirection::Response);
             }
         });
         Ok(proxy)
@@ -112,19 +112,19 @@ fn forward(
     from: Arc<TcpStream>,
     to: Arc<TcpStream>,
     server: i32,
-    direction: Direction,
+    direction: ProxyDirection,
     client_id: ClientId,
-    gate: Gate,
+    gate: DelayHook,
 ) {
     let (sender, in_flight) = mpsc::channel();
     spawn(move || {
         while let Ok(frame) = read_frame(&from) {
             let mut client_id = client_id.lock().expect("no thread panics with the lock");
             // A response has no client id, so it gets that of the latest request.
-            if direction == Direction::Request {
+            if direction == ProxyDirection::Request {
                 *client_id = parse_client_id(&frame).unwrap_or_default();
             }
-            let message = Message {
+            let message = ProxiedMessage {
                 client: client_id.clone(),
                 server,
                 direction,

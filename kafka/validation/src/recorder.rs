@@ -6,17 +6,17 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_logs::{Author, Direction, Logs, NO_LEADER, number_after, parse_time};
+use isrlab_logs::{Author, IsrMove, Logs, NO_LEADER, number_after, parse_time};
 use isrlab_sim::history::Findings;
 use itertools::Itertools;
 
 use crate::clients::ClientEvent;
-use crate::compare::measurements::{Delivery, Measurements, Progress, Rejection};
+use crate::compare::measurements::{Delivery, LastLagState, Measurements, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
 use crate::metadata::{BECOMES_ACTIVE, controller_log};
 use crate::recording::{Action, Observed, RecordedAction, RecordedEvent, Recording, Setup};
-use crate::{Plan, disturbance};
+use crate::{RealRunPlan, disturbance};
 
 /// The logs that a run has left.
 pub(crate) struct RunLogs<'a> {
@@ -32,7 +32,7 @@ pub(crate) struct RunLogs<'a> {
 
 /// Returns the recording of a run on the classes of `kafka`.
 pub(crate) fn recording(
-    plan: &Plan,
+    plan: &RealRunPlan,
     kafka: &crate::Kafka<'_>,
     run: &Observations<'_>,
     findings: &Findings,
@@ -136,7 +136,11 @@ fn lines<'a>(run: &Observations<'_>, log: &'a str) -> impl Iterator<Item = (i64,
 }
 
 /// Returns the changes of replicas, ISRs and leaders, one partition after another.
-fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i64, RecordedEvent)> {
+fn partition_events(
+    plan: &RealRunPlan,
+    run: &Observations<'_>,
+    logs: &Logs,
+) -> Vec<(i64, RecordedEvent)> {
     let history = &logs.history;
     let mut events = Vec::new();
     let set = |ids: &[i32]| ids.iter().copied().collect::<BTreeSet<_>>();
@@ -164,8 +168,8 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
                 });
                 let nearest =
                     logged.min_by_key(|change| change.time_ms.unwrap_or(0).abs_diff(new.time_ms));
-                let by_leader = nearest
-                    .is_some_and(|change| change.author_of(Direction::Left) == Author::Leader);
+                let by_leader =
+                    nearest.is_some_and(|change| change.author_of(IsrMove::Left) == Author::Leader);
                 add(RecordedEvent::Isr {
                     partition,
                     to,
@@ -231,7 +235,7 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
     let progress = all("progress").filter_map(|event| {
         let processed = event.number;
         let lag = event.detail.parse().ok()?;
-        Some((event.partition, Progress { processed, lag }))
+        Some((event.partition, LastLagState { processed, lag }))
     });
 
     Measurements {

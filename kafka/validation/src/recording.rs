@@ -107,13 +107,13 @@ pub struct Observed {
     /// The changes of the metadata with their times, in order; `None` if they were not recorded.
     pub events: Option<Vec<(i64, RecordedEvent)>>,
     /// The results that do not follow from `events`.
-    pub values: Values,
+    pub values: ResultValues,
     /// The names of the rows for which an older recorder did not keep the events.
     pub unrecorded: Vec<String>,
 }
 
 /// Results by name: a number, a text, or `null` for "never". A name with `_ms` is that of a time.
-pub type Values = BTreeMap<String, serde_json::Value>;
+pub type ResultValues = BTreeMap<String, serde_json::Value>;
 
 /// A change of the cluster's metadata. Partitions are counted across all topics, and brokers are ids.
 #[derive(Serialize, Deserialize)]

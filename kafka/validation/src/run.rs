@@ -17,8 +17,8 @@ use crate::history::{self, Observations};
 use crate::metadata::{PartitionMetadata, active_controller, controller_log};
 use crate::recording::Recording;
 use crate::{
-    Clients, Cluster, FaultResult, Kafka, Phase, Plan, Result, controller_faults, effects, limits,
-    network, read, recorder,
+    Clients, FaultResult, Kafka, Phase, RealCluster, RealRunPlan, Result, controller_faults,
+    effects, limits, network, read, recorder,
 };
 
 /// The time from the first acknowledgements to the start of the scenario. A JVM is slow at first.
@@ -47,13 +47,13 @@ pub struct RealRun {
 ///
 /// # Errors
 /// If `folder` is not empty, a process fails to start, or the run is interrupted. No process remains.
-pub fn record(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
+pub fn record(kafka: &Kafka<'_>, plan: &RealRunPlan, folder: &Path) -> Result<RealRun> {
     let result = run(kafka, plan, folder);
     // Ctrl-C also ends the processes that hold namespaces, which can cause another error first.
     kafka.monitor.check().and(result)
 }
 
-fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
+fn run(kafka: &Kafka<'_>, plan: &RealRunPlan, folder: &Path) -> Result<RealRun> {
     let monitor = kafka.monitor;
     // The proxies delay nothing until this is set.
     let shared_start = Arc::new(OnceLock::new());
@@ -64,7 +64,7 @@ fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
     );
 
     (monitor.progress)(Phase::Starting);
-    let mut cluster = Cluster::new(kafka, plan, folder, gate)?;
+    let mut cluster = RealCluster::new(kafka, plan, folder, gate)?;
     cluster.start(|_| String::new())?;
 
     (monitor.progress)(Phase::WarmingUp);
@@ -92,7 +92,7 @@ fn run(kafka: &Kafka<'_>, plan: &Plan, folder: &Path) -> Result<RealRun> {
 
 /// Ends all processes, and checks the history.
 fn finish(
-    mut cluster: Cluster<'_>,
+    mut cluster: RealCluster<'_>,
     clients: Clients,
     start_ms: i64,
     applied: Applied,

@@ -1,6 +1,6 @@
 //! Judges a real run: its checks, and whether it could have shown the violation that the simulation predicts.
 //!
-//! A real run without a violation proves little if it never got into the dangerous situation. The [`Trigger`] describes
+//! A real run without a violation proves little if it never got into the dangerous situation. The [`RequiredEvents`] describes
 //! that situation: the faults, and the *steps* (ISR changes and elections) that come before the simulated violation.
 //!
 //! For example, every simulation elects broker 2 before it loses records. If the real cluster loses nothing but never
@@ -12,11 +12,11 @@ use isrlab_protocol::properties::{Observability, Property};
 use isrlab_runner::{Cell, Check, CheckKind, Fact, RunError, RunRecord, Status, simulate};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
-use isrlab_sim::history::{Recovery, Violation};
+use isrlab_sim::history::{PartitionViolation, Recovery};
 use isrlab_sim::spec::{ClusterSpec, TimerPhases};
 use isrlab_sim::summary::RunSummary;
 
-use crate::metadata::{PartitionMetadata, PartitionState};
+use crate::metadata::{PartitionMetadata, RecordedPartitionState};
 use crate::network::adapt_to_harness;
 use crate::{FaultStatus, RealRun};
 
@@ -31,7 +31,7 @@ const SETTLED_MS: i64 = 30_000;
 
 /// A change that the controller makes to a partition, for one broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum ControllerChange {
     /// The broker left the ISR.
     Left(i32),
     /// The broker joined the ISR.
@@ -46,7 +46,7 @@ struct TimedStep {
     partition: PartitionIndex,
     /// Milliseconds since the start of the scenario.
     at_ms: i64,
-    step: Step,
+    step: ControllerChange,
 }
 
 /// The steps of a real or a simulated run. Those of one partition are in order of time.
@@ -62,13 +62,13 @@ impl Steps {
             let at_ms = new.time_ms - run.start_ms;
             steps.add_isr_change(partition, at_ms, &old.isr, &new.isr);
             if let Some(leader) = new.elected_since(old) {
-                steps.add(partition, at_ms, Step::Elected(leader));
+                steps.add(partition, at_ms, ControllerChange::Elected(leader));
             }
         }
         steps
     }
 
-    fn add(&mut self, partition: PartitionIndex, at_ms: i64, step: Step) {
+    fn add(&mut self, partition: PartitionIndex, at_ms: i64, step: ControllerChange) {
         self.all.push(TimedStep {
             partition,
             at_ms,
@@ -78,15 +78,19 @@ impl Steps {
 
     fn add_isr_change(&mut self, partition: PartitionIndex, at_ms: i64, old: &[i32], new: &[i32]) {
         for &id in old.iter().filter(|id| !new.contains(id)) {
-            self.add(partition, at_ms, Step::Left(id));
+            self.add(partition, at_ms, ControllerChange::Left(id));
         }
         for &id in new.iter().filter(|id| !old.contains(id)) {
-            self.add(partition, at_ms, Step::Joined(id));
+            self.add(partition, at_ms, ControllerChange::Joined(id));
         }
     }
 
     /// Counts the steps in the partition of `violation`, until `delay_ms` after it.
-    fn before(&self, violation: &Violation, delay_ms: i64) -> BTreeMap<Step, usize> {
+    fn before(
+        &self,
+        violation: &PartitionViolation,
+        delay_ms: i64,
+    ) -> BTreeMap<ControllerChange, usize> {
         let mut counts = BTreeMap::new();
         for timed in &self.all {
             if timed.partition == violation.partition
@@ -108,7 +112,7 @@ impl Observer for Steps {
             }
             Event::Change(Change::Election(election)) => {
                 if let Some(leader) = election.to {
-                    self.add(election.partition, at_ms, Step::Elected(leader));
+                    self.add(election.partition, at_ms, ControllerChange::Elected(leader));
                 }
             }
             _ => {}
@@ -117,17 +121,17 @@ impl Observer for Steps {
 }
 
 /// The conditions without which a real run has not tested its scenario. They come from simulations.
-pub struct Trigger<'a> {
+pub struct RequiredEvents<'a> {
     cell: &'a Cell,
     /// The simulation with the scenario's seed.
     simulated: RunSummary,
     /// The most serious violation of a guarantee in the simulation with the scenario's seed.
-    pub violation: Option<Violation>,
+    pub violation: Option<PartitionViolation>,
     /// The steps that lead to `violation` and that remain if the defect is fixed, and how often each must occur.
-    required_steps: BTreeMap<Step, usize>,
+    required_steps: BTreeMap<ControllerChange, usize>,
 }
 
-impl<'a> Trigger<'a> {
+impl<'a> RequiredEvents<'a> {
     /// Simulates the scenario. If it has a violation, further seeds show which steps always come before that.
     ///
     /// # Errors
@@ -142,7 +146,7 @@ impl<'a> Trigger<'a> {
 
         let mut spec = cell.spec.clone();
         adapt_to_harness(&mut spec);
-        // The real brokers and clients start just before the run, as in `Plan::new`.
+        // The real brokers and clients start just before the run, as in `RealRunPlan::new`.
         spec.timer_phases = TimerPhases::Fixed;
         let (simulated, first_steps) = run(&spec, 0)?;
         // The order of the variants of `Property` decides which violation counts as the most serious.
@@ -159,7 +163,7 @@ impl<'a> Trigger<'a> {
 
             // Keep the steps that every seed with this violation has, both without and with the fix.
             steps = first_steps.before(violation, 0);
-            let is_same = |other: &&Violation| {
+            let is_same = |other: &&PartitionViolation| {
                 other.partition == violation.partition && other.property == violation.property
             };
             for seed_offset in 0..SEEDS {
@@ -177,7 +181,7 @@ impl<'a> Trigger<'a> {
             }
         }
 
-        Ok(Trigger {
+        Ok(RequiredEvents {
             cell,
             simulated,
             violation,
@@ -315,7 +319,7 @@ impl<'a> Trigger<'a> {
             })
         };
 
-        let waits_for_controller = |state: &PartitionState| {
+        let waits_for_controller = |state: &RecordedPartitionState| {
             let could_complete =
                 !state.adding.is_empty() && state.isr.len() == state.replicas.len();
             (state.leader.is_none() || could_complete) && state.replicas.iter().all(is_live)
@@ -361,9 +365,9 @@ impl<'a> Trigger<'a> {
             .find(|(step, count)| real_counts.get(step).unwrap_or(&0) < count)?;
 
         let (id, verb) = match step {
-            Step::Left(id) => (id, "leave the ISR"),
-            Step::Joined(id) => (id, "join the ISR"),
-            Step::Elected(id) => (id, "become the leader"),
+            ControllerChange::Left(id) => (id, "leave the ISR"),
+            ControllerChange::Joined(id) => (id, "join the ISR"),
+            ControllerChange::Elected(id) => (id, "become the leader"),
         };
         let partition = &self.cell.layout.partitions[violation.partition];
         Some(format!(
@@ -399,7 +403,10 @@ impl<'a> Trigger<'a> {
 }
 
 /// Lowers the count of each step to its count in `other`.
-fn keep_common(steps: &mut BTreeMap<Step, usize>, other: &BTreeMap<Step, usize>) {
+fn keep_common(
+    steps: &mut BTreeMap<ControllerChange, usize>,
+    other: &BTreeMap<ControllerChange, usize>,
+) {
     for (step, count) in steps {
         let other_count = other.get(step).copied().unwrap_or(0);
         *count = other_count.min(*count);
@@ -414,20 +421,20 @@ fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
     let mut outside = BTreeSet::new();
     for timed in &steps.all {
         match timed.step {
-            Step::Left(id) => {
+            ControllerChange::Left(id) => {
                 let was_inside = outside.insert((timed.partition, id));
                 if was_inside {
                     summary.isr_shrinks += 1;
                 }
             }
-            Step::Joined(id) => {
+            ControllerChange::Joined(id) => {
                 summary.isr_expands += 1;
                 let had_left = outside.remove(&(timed.partition, id));
                 if had_left {
                     summary.flaps += 1;
                 }
             }
-            Step::Elected(_) => {}
+            ControllerChange::Elected(_) => {}
         }
     }
 
@@ -437,13 +444,13 @@ fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
 }
 
 /// Returns the simulated violations that a real run must be able to show.
-fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &Violation> {
+fn predicted(simulated: &RunSummary) -> impl Iterator<Item = &PartitionViolation> {
     let violations = simulated.history.forbidden();
     violations.filter(|violation| violation.property.observability() != Observability::ByEffects)
 }
 
 /// Returns each change after the warm-up, as its partition and the states before and after.
-fn changes(run: &RealRun) -> impl Iterator<Item = (PartitionIndex, &[PartitionState; 2])> {
+fn changes(run: &RealRun) -> impl Iterator<Item = (PartitionIndex, &[RecordedPartitionState; 2])> {
     PartitionIndex::enumerate(&run.metadata)
         .flat_map(|(index, metadata)| std::iter::repeat(index).zip(metadata.states.array_windows()))
         .filter(|(_, [_, new])| new.time_ms >= run.start_ms)
@@ -481,7 +488,7 @@ mod tests {
         };
         run.findings.records.kept = 500;
         let evaluations = &mut run.findings.evaluations;
-        evaluations.record(Property::AcknowledgedIsKept, Evaluation::Held);
+        evaluations.record(Property::CommittedIsKept, Evaluation::Held);
         run
     }
 
@@ -489,7 +496,7 @@ mod tests {
     fn exit_code(
         tables: &str,
         strictness: Strictness,
-        change: impl Fn(&mut RealRun, Violation),
+        change: impl Fn(&mut RealRun, PartitionViolation),
     ) -> u8 {
         let text = Scenario::from_library("forgotten-proposal")
             .unwrap()
@@ -499,7 +506,7 @@ mod tests {
         let cell = Plan::replay(Scenario::parse(&text, "t").unwrap(), "t")
             .prepare(0)
             .unwrap();
-        let trigger = Trigger::new(&cell, || false).unwrap();
+        let trigger = RequiredEvents::new(&cell, || false).unwrap();
 
         let mut metadata = PartitionMetadata::new(&[1, 2, 3]);
         for (at, isr) in [
@@ -549,14 +556,14 @@ mod tests {
 
     #[test]
     fn a_slow_machine_excuses_a_late_recovery_but_no_expected_loss() {
-        use Property::{AcknowledgedIsKept, Recovers};
-        for (property, delays, code) in [
-            (AcknowledgedIsKept, 1, 1),
-            (Recovers, 0, 1),
-            (Recovers, 1, 3),
-        ] {
+        use Property::{CommittedIsKept, Recovers};
+        for (property, delays, code) in
+            [(CommittedIsKept, 1, 1), (Recovers, 0, 1), (Recovers, 1, 3)]
+        {
             let change = |run: &mut RealRun, loss| {
-                run.findings.violations.push(Violation { property, ..loss });
+                run.findings
+                    .violations
+                    .push(PartitionViolation { property, ..loss });
                 run.recording.disturbances = vec!["late".into(); delays];
             };
             assert_eq!(
@@ -571,7 +578,7 @@ mod tests {
     fn simulated_flapping_leaves_a_real_run_complete() {
         let scenario = Scenario::from_library("kafka-4485-scaled").unwrap();
         let cell = Plan::replay(scenario, "t").prepare(0).unwrap();
-        let trigger = Trigger::new(&cell, || false).unwrap();
+        let trigger = RequiredEvents::new(&cell, || false).unwrap();
         assert_eq!(
             trigger.simulated.history.violations[0].property,
             Property::StaysInIsr

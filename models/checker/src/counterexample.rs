@@ -4,7 +4,9 @@
 //! model's types. [`retrace`] recovers the path by looking for the steps that have those descriptions.
 
 use crate::Describe;
-use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, ViolatedProperty};
+use crate::trace::{
+    PathStep, PropertyValue, Step, Trace, TraceMessage, VariableChange, ViolatedProperty,
+};
 
 /// Returns the states and actions of a counterexample, or `None` if it is not from this model.
 pub fn retrace<M: Describe>(
@@ -66,9 +68,9 @@ pub(crate) fn trace<M: Describe>(
     let mut steps: Vec<Step> = Vec::with_capacity(path.len());
     for (number, step) in path.iter().enumerate() {
         let state = model.variables(&step.state);
-        let changed = steps
-            .last()
-            .map_or(Vec::new(), |before| Change::between(&before.state, &state));
+        let changed = steps.last().map_or(Vec::new(), |before| {
+            VariableChange::between(&before.state, &state)
+        });
 
         // The first step has no action, and describes the start instead.
         let action = step.action.as_ref();
@@ -77,7 +79,7 @@ pub(crate) fn trace<M: Describe>(
             None => model.start(&step.state),
         };
         let route = action.and_then(|action| model.message(action));
-        let message = route.map(|(from, to)| Message {
+        let message = route.map(|(from, to)| TraceMessage {
             from: participants[from].clone(),
             to: participants[to].clone(),
             text: label.clone(),

@@ -12,7 +12,7 @@ use std::hash::Hash;
 use itertools::Itertools;
 use stateright::{Model, Property};
 
-use crate::property::{Condition, PropertyInfo, PropertyResults, conditions};
+use crate::property::{PropertyInfo, PropertyResults, StatePredicate, conditions};
 use crate::trace::{PathStep, Variable};
 
 /// A [`Model`] whose states and actions stateright's search accepts.
@@ -136,7 +136,7 @@ pub fn indexed_properties<M: Describe>(model: &M) -> Vec<Property<M>> {
             !results.is_violated(property)
         }
     }
-    let conditions: &[Condition<M>] = conditions!(condition);
+    let conditions: &[StatePredicate<M>] = conditions!(condition);
 
     let mut properties = Vec::new();
     for (index, info) in model.property_info().into_iter().enumerate() {

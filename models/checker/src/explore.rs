@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use itertools::Itertools;
 use stateright::{Expectation, Model, Property};
 
-use crate::property::{Condition, conditions};
+use crate::property::{StatePredicate, conditions};
 use crate::trace::Trace;
 use crate::{Describe, retrace};
 
@@ -193,7 +193,7 @@ impl Model for ExplorerModel {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let conditions: &[Condition<Self>] = conditions!(Self::condition);
+        let conditions: &[StatePredicate<Self>] = conditions!(Self::condition);
         let property = |(index, (expectation, name)): (usize, _)| Property {
             expectation,
             name,

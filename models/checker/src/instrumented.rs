@@ -12,8 +12,8 @@ use ahash::RandomState;
 use itertools::Itertools;
 use stateright::{Model, Property};
 
-use crate::property::{Condition, conditions};
-use crate::report::Counts;
+use crate::property::{StatePredicate, conditions};
+use crate::report::SearchCounts;
 use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
 /// The number of hashes in [`Counters::recent`]. They must fit into the cache of one core.
@@ -24,7 +24,7 @@ thread_local! {
     static WORKER: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// The [`Counts`] of one thread. Only that thread writes them, and another reads them for progress.
+/// The [`SearchCounts`] of one thread. Only that thread writes them, and another reads them for progress.
 #[derive(Default)]
 #[repr(align(128))] // Two threads must not write to the same cache line.
 struct Counters {
@@ -134,12 +134,12 @@ impl<M: Describe> Instrumented<M> {
     }
 
     /// Adds up the counters of all threads.
-    pub(super) fn counts(&self) -> Counts {
+    pub(super) fn counts(&self) -> SearchCounts {
         let checks = self
             .counters
             .iter()
             .map(|counters| counters.checks.load(Relaxed));
-        Counts {
+        SearchCounts {
             states: self.states(),
             taken: std::array::from_fn(|kind| self.sum(|counters| &counters.taken[kind])),
             premises: std::array::from_fn(|index| self.sum(|counters| &counters.premises[index])),
@@ -256,7 +256,7 @@ impl<M: Describe> Model for Instrumented<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let conditions: &[Condition<Self>] = conditions!(Self::condition);
+        let conditions: &[StatePredicate<Self>] = conditions!(Self::condition);
         let first_violations = self
             .model
             .property_info()

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use stateright::{Expectation, Model, Property};
 
-use crate::property::{Condition, conditions};
+use crate::property::{StatePredicate, conditions};
 use crate::{
     Describe, MAX_ACTION_KINDS, PropertyInfo, PropertyResults, Searchable, StateEvaluation,
 };
@@ -70,7 +70,7 @@ impl<M: Model> Model for Plain<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let conditions: &[Condition<Self>] = conditions!(Self::condition);
+        let conditions: &[StatePredicate<Self>] = conditions!(Self::condition);
         let forward = |(index, property): (usize, &Property<M>)| Property {
             expectation: property.expectation.clone(),
             name: property.name,

@@ -65,9 +65,9 @@ impl PropertyInfo {
 }
 
 /// A predicate on states, as stateright takes it.
-pub(crate) type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+pub(crate) type StatePredicate<M> = fn(&M, &<M as Model>::State) -> bool;
 
-/// Turns `fn(model, index, state)` into one [`Condition`] for each index. stateright only takes function pointers.
+/// Turns `fn(model, index, state)` into one [`StatePredicate`] for each index. stateright only takes function pointers.
 ///
 /// A function pointer cannot capture its index, so the macro writes one closure for each literal. There are two indices
 /// for each property, because its premise needs a condition too.

@@ -10,7 +10,7 @@ use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, PropertyKind, StopReason
 
 /// The numbers that a search has counted.
 #[derive(Default)]
-pub(crate) struct Counts {
+pub(crate) struct SearchCounts {
     /// The distinct states that it has visited.
     pub states: u64,
     /// Transitions by action kind.
@@ -23,9 +23,9 @@ pub(crate) struct Counts {
     pub checks: u64,
 }
 
-impl Counts {
+impl SearchCounts {
     /// Takes the larger of each pair of counts. Both searches visit a part of the same states, so this overstates nothing.
-    pub(crate) fn raise_to(&mut self, other: &Counts) {
+    pub(crate) fn raise_to(&mut self, other: &SearchCounts) {
         let raise = |counts: &mut [u64], others: &[u64]| {
             for (count, &other) in counts.iter_mut().zip(others) {
                 *count = other.max(*count);
@@ -135,10 +135,10 @@ impl Report {
     /// Returns a report without depth and counterexamples.
     pub(super) fn new(
         model: &impl Describe,
-        counts: &Counts,
+        counts: &SearchCounts,
         stopped: Option<StopReason>,
     ) -> Report {
-        let Counts { states, taken, .. } = *counts;
+        let SearchCounts { states, taken, .. } = *counts;
         let actions = model
             .action_kinds()
             .into_iter()

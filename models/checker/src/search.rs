@@ -19,7 +19,7 @@ use stateright::{Checker, Model};
 
 use crate::instrumented::{Instrumented, StopRule};
 use crate::limits::{Limits, StopReason};
-use crate::report::{Counts, Report};
+use crate::report::{Report, SearchCounts};
 use crate::trace::PathStep;
 use crate::{Describe, PropertyInfo, PropertyKind, counterexample, release_memory};
 
@@ -76,7 +76,7 @@ pub fn check_with_paths<M: Describe>(
 /// The result of an attempt, which is one run of stateright's search from the initial states. [`Attempt::add`] merges
 /// the results of several attempts.
 struct Attempt<M: Model> {
-    counts: Counts,
+    counts: SearchCounts,
     paths: Paths<M>,
     /// See [`Report::depth`].
     depth: Option<u32>,
@@ -187,7 +187,7 @@ impl<M: Describe> Search<'_, '_, M> {
             release_memory();
         }
         let mut attempt = Attempt {
-            counts: Counts::default(),
+            counts: SearchCounts::default(),
             paths: BTreeMap::new(),
             depth: None,
             stopped: self.limits.reached(self.started),

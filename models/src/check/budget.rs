@@ -1,7 +1,7 @@
 //! The limits and the progress that all phases of one search share.
 //!
 //! A search can have several *phases*. For example, `check isr` builds a graph, analyses it, and then runs stateright.
-//! Each long loop calls [`Budget::poll`], which fails after a timeout or an interrupt, or if memory runs out.
+//! Each long loop calls [`SearchBudget::poll`], which fails after a timeout or an interrupt, or if memory runs out.
 
 use std::cell::Cell;
 use std::sync::atomic::AtomicU64;
@@ -14,7 +14,7 @@ use isrlab_checker::{Describe, Limits, Paths, Report, StopReason, check_with_pat
 const POLL_EVERY: usize = 4_096;
 
 /// The limits of one search, and the time that it has used.
-pub struct Budget<'a> {
+pub struct SearchBudget<'a> {
     limits: Limits,
     started: Instant,
     /// The earliest time at which the limits are checked again.
@@ -23,7 +23,7 @@ pub struct Budget<'a> {
     visited: Option<&'a AtomicU64>,
 }
 
-impl<'a> Budget<'a> {
+impl<'a> SearchBudget<'a> {
     /// Returns a budget that only the free memory limits.
     pub fn unlimited() -> Self {
         Self::new(&Limits::default(), None)
@@ -31,7 +31,7 @@ impl<'a> Budget<'a> {
 
     /// Starts the clock of the timeout.
     pub(crate) fn new(limits: &Limits, visited: Option<&'a AtomicU64>) -> Self {
-        Budget {
+        SearchBudget {
             limits: limits.clone(),
             started: Instant::now(),
             next_poll: Cell::new(Instant::now()),
@@ -54,7 +54,7 @@ impl<'a> Budget<'a> {
         Ok(())
     }
 
-    /// As [`Budget::poll`], and reports this many `states` as progress.
+    /// As [`SearchBudget::poll`], and reports this many `states` as progress.
     pub(crate) fn poll_states(&self, step: usize, states: usize) -> Result<(), StopReason> {
         self.report(states as u64);
         self.poll(step)

@@ -6,7 +6,7 @@
 use isrlab_checker::PropertyKind;
 use itertools::chain;
 
-use super::Request;
+use super::CheckRequest;
 
 /// The properties that decide the verdict of a check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl Judged {
     ///
     /// A probe cannot fail. So if `--property` names only probes, all properties are judged, or nothing would be.
     pub(crate) fn of<'a>(
-        request: &Request,
+        request: &CheckRequest,
         properties: impl IntoIterator<Item = (&'a str, PropertyKind)>,
     ) -> Self {
         let names_more_than_probes = properties.into_iter().any(|(name, kind)| {

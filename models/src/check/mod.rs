@@ -1,7 +1,7 @@
 //! The pipeline that all checks share.
 //!
-//! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`Request`] describes,
-//! searches each, compares the results with the tables in `models/expected`, and returns [`Results`].
+//! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`CheckRequest`] describes,
+//! searches each, compares the results with the tables in `models/expected`, and returns [`FamilyResults`].
 //!
 //! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
 //! the check, and a *probe* only answers a question. The user changes that with the *gate*: `--require` and `--allow`.
@@ -17,20 +17,20 @@ pub(crate) mod summary;
 use std::sync::Arc;
 
 pub(crate) use excuses::Situation;
-pub use expected::{Comparison, ExpectedResult, compare, table};
+pub use expected::{ExpectedMatch, ExpectedResult, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::{CheckId, Gate, Status, Strictness};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
 pub use judged::Judged;
 pub(crate) use results::CellSource;
-pub use results::{Cell, Glossary, ProfileNoun, ProfileResult, Results, Sentence};
-pub use search::Progress;
-pub(crate) use search::Search;
+pub use results::{FamilyResults, Glossary, ProfileNoun, ProfileResult, PropertyResult, Sentence};
+pub use search::SearchProgress;
+pub(crate) use search::SearchRunner;
 
 use crate::error::CheckError;
-use crate::parameter::{Parameter, Values};
-use crate::replay::{Replay, ReplayError};
+use crate::parameter::{ModelParameter, ParameterValues};
+use crate::replay::{ReplayError, ScenarioWriter};
 
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
@@ -44,9 +44,9 @@ pub struct ModelFamily {
     /// The help text.
     pub about: &'static str,
     /// The options of the subcommand. The first one selects the profiles.
-    pub parameters: &'static [Parameter],
-    /// Sets [`Results::summary`]. It may also reword the other texts.
-    pub(crate) summarize: fn(&mut Results),
+    pub parameters: &'static [ModelParameter],
+    /// Sets [`FamilyResults::summary`]. It may also reword the other texts.
+    pub(crate) summarize: fn(&mut FamilyResults),
     pub(crate) models: Models,
 }
 
@@ -54,21 +54,21 @@ pub struct ModelFamily {
 #[derive(Debug)]
 pub(crate) enum Models {
     /// Builds the models, in the order of the results.
-    Listed(fn(&Values) -> Result<Vec<StateSpace>, CheckError>),
+    Listed(fn(&ParameterValues) -> Result<Vec<StateSpace>, CheckError>),
     /// Runs its own searches with stateright, and analyses the models before or after them.
-    Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
+    Derived(fn(&mut SearchRunner<'_>, &mut FamilyResults) -> Result<(), CheckError>),
 }
 
 /// The input of [`ModelFamily::run`].
 #[derive(Clone, Debug, Default)]
-pub struct Request {
+pub struct CheckRequest {
     /// The values of [`ModelFamily::parameters`].
-    pub values: Values,
+    pub values: ParameterValues,
     /// The number of threads for all searches together; `None` uses all cores. A search that ends does not depend on it.
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
-    /// The properties whose counterexamples are wanted: see [`Results::selected`]. A violation of such a guarantee
+    /// The properties whose counterexamples are wanted: see [`FamilyResults::selected`]. A violation of such a guarantee
     /// fails, even if it is stored or excused. Unless all of them are probes, only these properties and the required
     /// ones are [`Judged`].
     pub properties: Vec<String>,
@@ -81,7 +81,7 @@ pub struct Request {
     pub stops_at_counterexample: bool,
 }
 
-impl Request {
+impl CheckRequest {
     /// Returns the strictness that `--strict` selects.
     pub fn strictness(&self) -> Strictness {
         if self.strict {
@@ -151,8 +151,11 @@ impl Request {
     }
 
     /// Whether a violation of `property` passes, because a survey has found it as it is stored.
-    pub(crate) fn expects(&self, property: &str, comparison: &Comparison) -> bool {
-        let is_as_stored = matches!(comparison, Comparison::AsExpected | Comparison::Unfinished);
+    pub(crate) fn expects(&self, property: &str, comparison: &ExpectedMatch) -> bool {
+        let is_as_stored = matches!(
+            comparison,
+            ExpectedMatch::AsExpected | ExpectedMatch::Unfinished
+        );
         self.values.is_survey() && is_as_stored && !self.names(property)
     }
 
@@ -185,18 +188,18 @@ impl ModelFamily {
     /// If the request is invalid, or two searches disagree.
     pub fn run(
         &self,
-        request: &Request,
-        on_progress: &mut dyn FnMut(Progress),
-    ) -> Result<Results, CheckError> {
+        request: &CheckRequest,
+        on_progress: &mut dyn FnMut(SearchProgress),
+    ) -> Result<FamilyResults, CheckError> {
         let values = &request.values;
-        let search = &mut Search::new(request, on_progress);
-        let mut results = Results {
+        let search = &mut SearchRunner::new(request, on_progress);
+        let mut results = FamilyResults {
             check: self.name,
             about: self.question(values),
             profile_noun: ProfileNoun::Profile,
             survey: values.is_survey(),
             gate: request.gate.clone(),
-            ..Results::default()
+            ..FamilyResults::default()
         };
 
         match self.models {
@@ -219,7 +222,7 @@ impl ModelFamily {
     }
 
     /// Returns the help text. The ticket at its end is left out if the check is about the user's own work.
-    fn question(&self, values: &Values) -> &'static str {
+    fn question(&self, values: &ParameterValues) -> &'static str {
         let is_own = values.is_given("rule") || values.is_given("invariants");
         match self.about.split_once(" (") {
             Some((question, _ticket)) if is_own => question,
@@ -227,8 +230,8 @@ impl ModelFamily {
         }
     }
 
-    /// Completes [`Results::summary`], which so far has only the warnings of the searches.
-    fn write_summary(&self, request: &Request, results: &mut Results) {
+    /// Completes [`FamilyResults::summary`], which so far has only the warnings of the searches.
+    fn write_summary(&self, request: &CheckRequest, results: &mut FamilyResults) {
         let warnings = results.summary.clone();
         (self.summarize)(results);
         summary::lead_with_unexpected(results);
@@ -258,7 +261,7 @@ pub(crate) struct StateSpace {
     /// Whether the search stops once it has found all its violations in `models/expected`. Without any, it is complete.
     pub(crate) stops_at_documented: bool,
     /// Converts a counterexample into a scenario for the simulator.
-    pub(crate) replay: Arc<Replay>,
+    pub(crate) replay: Arc<ScenarioWriter>,
 }
 
 impl StateSpace {
@@ -279,7 +282,7 @@ impl StateSpace {
 
     /// Returns a state space for each condition and profile. `build` gets the profile and the condition's faults.
     pub(crate) fn matrix<P: Copy, C: Copy>(
-        conditions: &[Condition<C>],
+        conditions: &[FaultCondition<C>],
         profiles: &[P],
         build: impl Fn(P, C) -> Result<Self, CheckError>,
     ) -> Result<Vec<Self>, CheckError> {
@@ -298,7 +301,7 @@ impl StateSpace {
 
 /// A named set of faults under which each profile of a model is searched.
 #[derive(Clone, Copy)]
-pub(crate) struct Condition<Constants> {
+pub(crate) struct FaultCondition<Constants> {
     pub name: &'static str,
     /// The condition as a phrase for the summary, such as "after a restart".
     pub when: &'static str,

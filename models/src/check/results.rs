@@ -4,8 +4,8 @@
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
 //! must hold.
 //!
-//! [`Results::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with its
-//! worst cell under each profile and condition. [`Results::checks`] turns cells into the checks that decide the exit
+//! [`FamilyResults::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with its
+//! worst cell under each profile and condition. [`FamilyResults::checks`] turns cells into the checks that decide the exit
 //! code. The *gate* applies `--require` and `--allow` to them.
 //!
 //! # When a violation passes
@@ -28,8 +28,8 @@
 //! [`ModelFamily::run`](super::ModelFamily::run) builds the results in three steps:
 //!
 //! 1. The check searches its models, adds their reports and cells, and groups the cells into sentences.
-//! 2. [`Results::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
-//!    [`Cell::fails`], [`Sentence::allowed`] and [`Results::selected`] have no meaning.
+//! 2. [`FamilyResults::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
+//!    [`PropertyResult::fails`], [`Sentence::allowed`] and [`FamilyResults::selected`] have no meaning.
 //! 3. The check writes the summary from the judged results.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,11 +41,11 @@ use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status, S
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::expected::{Comparison, compare, table};
-use super::{Judged, Request, Situation, StateSpace};
+use super::expected::{ExpectedMatch, compare, table};
+use super::{CheckRequest, Judged, Situation, StateSpace};
 use crate::replay::ReplayError;
 
-/// The evidence of a cell with [`Cell::is_unconfirmed`].
+/// The evidence of a cell with [`PropertyResult::is_unconfirmed`].
 const UNCONFIRMED: &str = "a possible violation is not confirmed";
 
 /// What a check calls its profiles.
@@ -73,7 +73,7 @@ impl ProfileNoun {
 
 /// The output of [`ModelFamily::run`](super::ModelFamily::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
-pub struct Results {
+pub struct FamilyResults {
     /// The name of the check.
     pub check: &'static str,
     /// The question of the check. It names no ticket if the user has given a rule or an invariant.
@@ -109,8 +109,8 @@ pub struct Results {
     /// The bounds of the search, in sentences. The first has the main ones, and should fit on one line.
     pub searched: Vec<String>,
     /// The individual results, in display order.
-    pub matrix: Vec<Cell>,
-    /// The indices in `matrix` for [`Request::properties`], or all if that is empty. The most important comes first.
+    pub matrix: Vec<PropertyResult>,
+    /// The indices in `matrix` for [`CheckRequest::properties`], or all if that is empty. The most important comes first.
     pub selected: Vec<usize>,
     /// The report of each search.
     pub reports: Vec<Report>,
@@ -137,7 +137,7 @@ pub struct Glossary {
 
 /// The result for one property of one model.
 #[derive(Serialize)]
-pub struct Cell {
+pub struct PropertyResult {
     /// The name of the profile, such as `kip-320`; in the survey of `check cluster`, the name of the search.
     pub profile: String,
     /// The name of the condition; `None` if the check has no `--condition`.
@@ -163,7 +163,7 @@ pub struct Cell {
     /// See [`PropertyReport::counterexample_states`].
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
-    pub comparison: Comparison,
+    pub comparison: ExpectedMatch,
     /// The listed reason for this violation, if it is excused.
     pub excuse: Option<&'static str>,
     /// Whether a survey expects this violation. It is set once all searches have ended.
@@ -172,7 +172,7 @@ pub struct Cell {
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
     pub(crate) when: String,
-    /// An index into [`Results::reports`].
+    /// An index into [`FamilyResults::reports`].
     pub(crate) report: usize,
     /// A model that has the property, for stateright's Explorer.
     #[serde(skip)]
@@ -181,10 +181,10 @@ pub struct Cell {
     pub(crate) scenario: ToScenario,
 }
 
-/// Implements [`Results::scenario`], given the cell's counterexample.
+/// Implements [`FamilyResults::scenario`], given the cell's counterexample.
 type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayError>>;
 
-/// The search that a cell comes from. Each field becomes the field of [`Cell`] with the same name.
+/// The search that a cell comes from. Each field becomes the field of [`PropertyResult`] with the same name.
 pub(crate) struct CellSource {
     pub(crate) profile: String,
     pub(crate) condition: Option<String>,
@@ -192,12 +192,12 @@ pub(crate) struct CellSource {
     pub(crate) report: usize,
 }
 
-impl Cell {
-    /// Returns a cell without an excuse or an exact bound. [`Results::finish`] judges it.
+impl PropertyResult {
+    /// Returns a cell without an excuse or an exact bound. [`FamilyResults::finish`] judges it.
     pub(crate) fn new(
         source: CellSource,
         property: &PropertyReport,
-        comparison: Comparison,
+        comparison: ExpectedMatch,
         checker: Arc<Checker>,
         scenario: ToScenario,
     ) -> Self {
@@ -255,11 +255,11 @@ pub struct Sentence {
 /// The worst result of one profile over all its searches under one condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProfileResult {
-    /// See [`Cell::profile`].
+    /// See [`PropertyResult::profile`].
     pub profile: String,
-    /// See [`Cell::condition`].
+    /// See [`PropertyResult::condition`].
     pub condition: Option<String>,
-    /// The index of the worst cell in [`Results::matrix`]; `None` if no model has the property.
+    /// The index of the worst cell in [`FamilyResults::matrix`]; `None` if no model has the property.
     pub cell: Option<usize>,
     /// The verdict of the worst cell; [`Verdict::NotTested`] if no model has the property.
     pub verdict: Verdict,
@@ -267,7 +267,7 @@ pub struct ProfileResult {
     pub detail: String,
     /// If a property of `check isr` holds: the clusters that the result covers, such as `any number of followers`.
     pub covers: Option<String>,
-    /// See [`Cell::excuse`].
+    /// See [`PropertyResult::excuse`].
     pub excuse: Option<&'static str>,
 }
 
@@ -303,7 +303,7 @@ impl Sentence {
     }
 }
 
-impl Results {
+impl FamilyResults {
     /// Whether a property counts as untested. A guarantee must be tested under each profile, and any other property
     /// under at least one.
     ///
@@ -335,7 +335,12 @@ impl Results {
     }
 
     /// Adds a report for each state space, and compares them with the expected results.
-    pub(crate) fn add(&mut self, spaces: &[StateSpace], reports: Vec<Report>, request: &Request) {
+    pub(crate) fn add(
+        &mut self,
+        spaces: &[StateSpace],
+        reports: Vec<Report>,
+        request: &CheckRequest,
+    ) {
         let table = table();
         let mut seen = BTreeSet::new();
         for (space, report) in spaces.iter().zip(reports) {
@@ -363,10 +368,10 @@ impl Results {
                     model: report.model.clone(),
                     report: self.reports.len(),
                 };
-                self.matrix.push(Cell {
+                self.matrix.push(PropertyResult {
                     when: space.when.clone(),
                     excuse,
-                    ..Cell::new(
+                    ..PropertyResult::new(
                         source,
                         property,
                         compare(&table, &report, property),
@@ -392,14 +397,14 @@ impl Results {
     }
 
     /// Completes the results after the last search. The selection and the gaps depend on the judgement.
-    pub(super) fn finish(&mut self, request: &Request) {
+    pub(super) fn finish(&mut self, request: &CheckRequest) {
         self.judge(request);
         self.selected = self.select(&request.properties);
         self.record_gaps();
     }
 
     /// Applies the gate and `--strict`: sets the final kinds, which cells fail, and which sentences are allowed.
-    fn judge(&mut self, request: &Request) {
+    fn judge(&mut self, request: &CheckRequest) {
         // The rows also have the properties that no selected model can test.
         let properties = self.sentences.iter().map(|row| (&*row.property, row.kind));
         self.judged = Judged::of(request, properties);
@@ -421,7 +426,7 @@ impl Results {
         }
     }
 
-    /// Completes [`Results::untested`] and [`Results::unexercised`].
+    /// Completes [`FamilyResults::untested`] and [`FamilyResults::unexercised`].
     fn record_gaps(&mut self) {
         // These go before the untested parts of the user's rules, which the searches have already added.
         self.untested
@@ -438,7 +443,7 @@ impl Results {
 
     /// Returns the names of the guarantees that were not judged, because `--property` names others.
     ///
-    /// They are in the order of [`Results::sentences`], whatever their results. The list is empty without `--property`,
+    /// They are in the order of [`FamilyResults::sentences`], whatever their results. The list is empty without `--property`,
     /// and if that option names only probes.
     pub fn unjudged(&self) -> Vec<&str> {
         self.sentences
@@ -521,7 +526,7 @@ impl Results {
     }
 
     /// Returns the unconfirmed violations of the judged guarantees: one for each guarantee and profile.
-    pub fn unconfirmed(&self) -> impl Iterator<Item = &Cell> {
+    pub fn unconfirmed(&self) -> impl Iterator<Item = &PropertyResult> {
         let guarantees = self
             .judged_sentences()
             .filter(|sentence| sentence.kind == PropertyKind::Guarantee);
@@ -564,7 +569,7 @@ impl Results {
 
     /// Whether an unconfirmed violation in another search of the same profile counts instead of this cell.
     /// The property is then undecided, even if it holds here.
-    fn is_overruled_by_unconfirmed(&self, cell: &Cell) -> bool {
+    fn is_overruled_by_unconfirmed(&self, cell: &PropertyResult) -> bool {
         !cell.is_unconfirmed
             && self.matrix.iter().any(|other| {
                 other.is_unconfirmed
@@ -574,7 +579,7 @@ impl Results {
     }
 
     /// Returns the check of a cell. Its status is `Violated` only if it fails.
-    fn check_of(&self, cell: &Cell) -> Check {
+    fn check_of(&self, cell: &PropertyResult) -> Check {
         let id = CheckId::Model(cell.property.clone());
         if self.survey && cell.comparison.is_changed() {
             let evidence = cell.comparison.to_string();
@@ -615,7 +620,7 @@ impl Results {
     }
 
     /// Whether a cell has a violation that is excused or allowed, and so has the mark `!`.
-    pub fn is_warning(&self, cell: &Cell) -> bool {
+    pub fn is_warning(&self, cell: &PropertyResult) -> bool {
         let is_permitted = cell.excuse.is_some() || self.allows(&cell.property);
         cell.verdict == Verdict::Violated && is_permitted && !cell.fails
     }
@@ -629,7 +634,7 @@ impl Results {
     ///
     /// # Panics
     /// May panic if the cell is from other results.
-    pub fn report(&self, cell: &Cell) -> &Report {
+    pub fn report(&self, cell: &PropertyResult) -> &Report {
         &self.reports[cell.report]
     }
 
@@ -637,14 +642,14 @@ impl Results {
     ///
     /// # Panics
     /// May panic if the cell is from other results.
-    pub fn property(&self, cell: &Cell) -> &PropertyReport {
+    pub fn property(&self, cell: &PropertyResult) -> &PropertyReport {
         self.report(cell)
             .property(&cell.property)
             .expect("the cell was made from this report")
     }
 
     /// Returns the counterexample of a cell.
-    pub fn trace(&self, cell: &Cell) -> Option<&Trace> {
+    pub fn trace(&self, cell: &PropertyResult) -> Option<&Trace> {
         self.property(cell).counterexample.as_ref()
     }
 
@@ -652,7 +657,7 @@ impl Results {
     ///
     /// # Errors
     /// If the simulator cannot replay it.
-    pub fn scenario(&self, cell: &Cell) -> Result<Option<String>, ReplayError> {
+    pub fn scenario(&self, cell: &PropertyResult) -> Result<Option<String>, ReplayError> {
         (cell.scenario)(self.trace(cell))
     }
 
@@ -682,8 +687,8 @@ impl Results {
             .collect()
     }
 
-    /// Returns the cells of [`Results::selected`].
-    pub fn selected_cells(&self) -> impl Iterator<Item = &Cell> {
+    /// Returns the cells of [`FamilyResults::selected`].
+    pub fn selected_cells(&self) -> impl Iterator<Item = &PropertyResult> {
         self.selected.iter().map(|&index| &self.matrix[index])
     }
 

@@ -1,7 +1,7 @@
 //! Runs the searches of a check, with its limits and progress.
 //!
 //! Several searches run side by side. Once fewer searches than threads are left, they share the spare ones.
-//! The calling thread only waits and reports [`Progress`]. All searches share one timeout and the memory of the process.
+//! The calling thread only waits and reports [`SearchProgress`]. All searches share one timeout and the memory of the process.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use isrlab_checker::{Limits, Report, StopReason, Verdict, free_memory, release_memory};
 use itertools::Itertools;
 
-use super::budget::Budget;
+use super::budget::SearchBudget;
 use super::expected::{ExpectedResult, violated_in};
-use super::{Request, StateSpace};
+use super::{CheckRequest, StateSpace};
 
 /// The free bytes that each thread needs. It reserves address space for its heap.
 const MEMORY_PER_THREAD: u64 = 512 << 20;
@@ -23,7 +23,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The counters of a running check. They are reported many times a second.
 #[derive(Clone, Copy, Debug)]
-pub struct Progress {
+pub struct SearchProgress {
     /// The number of `searches` that have ended. Only the last report counts all of them.
     pub finished: usize,
     /// The number of searches that are known so far. The result of one search can call for another.
@@ -35,21 +35,24 @@ pub struct Progress {
 }
 
 /// Runs the searches of one request. They share one timeout, counted from `started`.
-pub(crate) struct Search<'a> {
-    pub request: &'a Request,
-    on_progress: &'a mut dyn FnMut(Progress),
+pub(crate) struct SearchRunner<'a> {
+    pub request: &'a CheckRequest,
+    on_progress: &'a mut dyn FnMut(SearchProgress),
     started: Instant,
     /// The number of states of each search that has ended, apart from those on the current threads.
     finished_state_counts: Vec<u64>,
-    /// The largest [`Progress::states`] so far.
+    /// The largest [`SearchProgress::states`] so far.
     most_states: u64,
-    /// The largest [`Progress::finished`] so far.
+    /// The largest [`SearchProgress::finished`] so far.
     most_finished: usize,
 }
 
-impl<'a> Search<'a> {
-    pub(crate) fn new(request: &'a Request, on_progress: &'a mut dyn FnMut(Progress)) -> Self {
-        Search {
+impl<'a> SearchRunner<'a> {
+    pub(crate) fn new(
+        request: &'a CheckRequest,
+        on_progress: &'a mut dyn FnMut(SearchProgress),
+    ) -> Self {
+        SearchRunner {
             request,
             on_progress,
             started: Instant::now(),
@@ -78,7 +81,7 @@ impl<'a> Search<'a> {
         self.most_finished = self.most_finished.max(finished);
 
         // A search that starts again is counted twice, so that neither number falls.
-        (self.on_progress)(Progress {
+        (self.on_progress)(SearchProgress {
             finished: self.most_finished,
             searches: self.most_finished + (searches - finished),
             states: self.most_states,
@@ -88,7 +91,7 @@ impl<'a> Search<'a> {
 
     /// Searches the models in parallel.
     ///
-    /// With [`Request::stops_at_counterexample`], they run one at a time on one thread, and the last ones may get no report.
+    /// With [`CheckRequest::stops_at_counterexample`], they run one at a time on one thread, and the last ones may get no report.
     pub(crate) fn run(&mut self, spaces: &[StateSpace], table: &[ExpectedResult]) -> Vec<Report> {
         let request = self.request;
         // A property that the user names must be decided in every search.
@@ -193,8 +196,8 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the limits for work that follows the searches.
-    pub(crate) fn remaining_budget(&self) -> Budget<'static> {
-        Budget::new(&self.request.limits.remaining(self.started), None)
+    pub(crate) fn remaining_budget(&self) -> SearchBudget<'static> {
+        SearchBudget::new(&self.request.limits.remaining(self.started), None)
     }
 
     /// Returns the number of threads for all searches together: as requested, but no more than fit into the free memory.

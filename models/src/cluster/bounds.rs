@@ -3,7 +3,7 @@
 //! [`Bounds`] reads and validates the options, and writes them again as a title or a command.
 //! A *switch* is a known bug that `--defect` adds to the profile, or that `--fixed` removes.
 //!
-//! The [`Budget`] limits each kind of fault, and all faults together. `--faults 2` allows any two faults, so the
+//! The [`FaultBudget`] limits each kind of fault, and all faults together. `--faults 2` allows any two faults, so the
 //! kinds *share* that limit. `--crashes 1 --fencings 1` allows one of each, and no other kind.
 
 use std::fmt;
@@ -13,7 +13,7 @@ use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
 use crate::error::CheckError;
-use crate::parameter::{Values, in_range};
+use crate::parameter::{ParameterValues, in_range};
 use crate::text::counted;
 
 /// The largest cluster that `--brokers` accepts.
@@ -55,7 +55,7 @@ impl LaneKind {
 
 /// A kind of fault with its own limit. It is an index into [`FAULTS`].
 #[derive(Clone, Copy)]
-pub(crate) enum Fault {
+pub(crate) enum BoundedFault {
     Fencing,
     Crash,
     Shutdown,
@@ -68,9 +68,9 @@ pub(crate) enum Fault {
 }
 
 /// The faults from this index on happen only if their own option asks for them.
-const FIRST_OPT_IN: usize = Fault::DiskLoss as usize;
+const FIRST_OPT_IN: usize = BoundedFault::DiskLoss as usize;
 
-/// The option and the noun of each [`Fault`].
+/// The option and the noun of each [`BoundedFault`].
 const FAULTS: [(&str, &str); 9] = [
     ("fencings", "fencing"),
     ("crashes", "crash"),
@@ -92,8 +92,8 @@ struct FaultLimit {
 
 /// The faults and delays that may still happen in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Budget {
-    /// The remaining faults of each kind, indexed by [`Fault`]. No entry is above `faults`.
+pub(crate) struct FaultBudget {
+    /// The remaining faults of each kind, indexed by [`BoundedFault`]. No entry is above `faults`.
     by_kind: [u8; FAULTS.len()],
     /// The remaining faults of all kinds together.
     pub faults: u8,
@@ -101,15 +101,15 @@ pub(crate) struct Budget {
     pub delays: Option<u8>,
 }
 
-impl Budget {
-    pub(crate) const NOTHING: Budget = Budget {
+impl FaultBudget {
+    pub(crate) const NOTHING: FaultBudget = FaultBudget {
         by_kind: [0; FAULTS.len()],
         faults: 0,
         delays: Some(0),
     };
 
     /// Reads the limits from the options. Fails if a number is out of range.
-    fn new(values: &Values) -> Result<Self, CheckError> {
+    fn new(values: &ParameterValues) -> Result<Self, CheckError> {
         let count = |name| {
             let value = values.optional::<u8>(name);
             in_range(name, value.unwrap_or(0), 0..=COUNT_MAX).map(|()| value)
@@ -133,14 +133,14 @@ impl Budget {
         let delays = count("delays")?;
         let is_every_order =
             values.is_given("every-order") && !values.is_given_after("delays", "every-order");
-        Ok(Budget {
+        Ok(FaultBudget {
             by_kind,
             faults: total.unwrap_or(by_kind.iter().sum()),
             delays: if is_every_order { None } else { delays },
         })
     }
 
-    pub(crate) fn allows(&self, fault: Fault) -> bool {
+    pub(crate) fn allows(&self, fault: BoundedFault) -> bool {
         self.by_kind[fault as usize] > 0
     }
 
@@ -157,7 +157,7 @@ impl Budget {
     }
 
     /// Uses up one fault, which the budget must allow.
-    pub(crate) fn spend(&mut self, fault: Fault) {
+    pub(crate) fn spend(&mut self, fault: BoundedFault) {
         self.by_kind[fault as usize] -= 1;
         self.faults -= 1;
         self.by_kind = self.by_kind.map(|left| left.min(self.faults));
@@ -205,14 +205,14 @@ pub(crate) struct Bounds {
     pub records: u8,
     /// `min.insync.replicas` at the start.
     pub min_isr: u8,
-    pub budget: Budget,
+    pub budget: FaultBudget,
     /// The kinds of message that may be delayed.
     pub late: Vec<LaneKind>,
 }
 
 impl Bounds {
     /// Reads the options. Fails if a number is out of range, or if the profile or the model cannot have a defect.
-    pub(crate) fn new(profile: Profile, values: &Values) -> Result<Self, CheckError> {
+    pub(crate) fn new(profile: Profile, values: &ParameterValues) -> Result<Self, CheckError> {
         let defects = added_defects(values);
         let names = values.names("fixed");
         let is_named = |fix: &Fix| *fix != Fix::None && names.contains(&fix.name());
@@ -234,8 +234,8 @@ impl Bounds {
             profile.defects.contains(defect) == switched.defects.contains(defect)
         };
 
-        let budget = Budget::new(values)?;
-        if budget.allows(Fault::ProposalTimeout) && budget.forbids_delays() {
+        let budget = FaultBudget::new(values)?;
+        if budget.allows(BoundedFault::ProposalTimeout) && budget.forbids_delays() {
             return Err(CheckError::Invalid(
                 "--proposal-timeouts: only a late request or response can time out; add --delays \
                  N or --every-order"
@@ -269,13 +269,14 @@ impl Bounds {
         let budget = &self.budget;
         // Lowering the promised copies takes one fault, and losing a disk takes another.
         let can_lower = budget.faults > 1
-            && (budget.allows(Fault::MinIsrChange) || budget.allows(Fault::Reassignment));
+            && (budget.allows(BoundedFault::MinIsrChange)
+                || budget.allows(BoundedFault::Reassignment));
         let copies = if can_lower {
             1
         } else {
             self.min_isr.min(self.replicas)
         };
-        self.records > 0 && budget.by_kind[Fault::DiskLoss as usize] >= copies
+        self.records > 0 && budget.by_kind[BoundedFault::DiskLoss as usize] >= copies
     }
 
     /// Returns the profile and its switches, such as `kafka-4.4 without cleared-elr`.
@@ -356,7 +357,7 @@ impl Bounds {
 }
 
 /// Returns the defects that `--defect` names, in the order of [`Defect::ALL`].
-fn added_defects(values: &Values) -> Vec<Defect> {
+fn added_defects(values: &ParameterValues) -> Vec<Defect> {
     let names = values.names("defect");
     Defect::ALL
         .into_iter()
@@ -432,7 +433,7 @@ impl fmt::Display for Bounds {
 
         if budget.is_shared() {
             parts.push(count(budget.faults, "fault") + " in all");
-            if !budget.allows(Fault::DiskLoss) {
+            if !budget.allows(BoundedFault::DiskLoss) {
                 parts.push(count(0, "disk loss"));
             }
         }

@@ -12,14 +12,14 @@ use isrlab_protocol::properties::PropertySet;
 use itertools::Itertools;
 use strum::IntoDiscriminant;
 
-use super::bounds::Fault;
-use super::effects::Effect;
-use super::ledger::Record;
-use super::model::{Action, Cluster};
+use super::bounds::BoundedFault;
+use super::effects::HandlerEffect;
+use super::ledger::LedgerRecord;
+use super::model::{Action, ClusterModel};
 use super::nodes::REPLICA;
-use super::step::{Step, follower_of, number};
+use super::step::{ClusterStep, follower_of, number};
 use super::story::{self, broker};
-use super::world::{Guarantee, Moment, State, Violation, bit_of_node_check};
+use super::world::{Guarantee, Moment, State, ViolationSignal, bit_of_node_check};
 use crate::text::capitalize;
 
 /// A livelock has no last step, so a story has only this many steps of a failed recovery.
@@ -30,7 +30,7 @@ const CLIENT_COLUMN: usize = 0;
 const CONTROLLER_COLUMN: usize = 1;
 const FIRST_BROKER_COLUMN: usize = 2;
 
-impl Describe for Cluster {
+impl Describe for ClusterModel {
     const MAX_STATES_IF_VIOLATED: u64 = 400_000;
 
     fn title(&self) -> String {
@@ -57,7 +57,7 @@ impl Describe for Cluster {
         PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
             let premise = (guarantee.premise)(&self.bounds, state);
             let is_violated = match guarantee.violation {
-                Violation::Stuck => premise && self.failed_recovery(state, None).is_some(),
+                ViolationSignal::Stuck => premise && self.failed_recovery(state, None).is_some(),
                 _ => state.violates(bit),
             };
             StateEvaluation {
@@ -75,7 +75,7 @@ impl Describe for Cluster {
     fn was_checked(&self, guarantee: usize, checks: u64) -> bool {
         let checked = PropertySet::from_bits(checks);
         match self.guarantees[guarantee].violation {
-            Violation::Reported(_) | Violation::OtherReported => checked
+            ViolationSignal::Reported(_) | ViolationSignal::OtherReported => checked
                 .iter()
                 .any(|property| bit_of_node_check(&self.guarantees, property) == 1 << guarantee),
             _ => true,
@@ -83,7 +83,7 @@ impl Describe for Cluster {
     }
 
     fn action_kinds(&self) -> Vec<String> {
-        variant_names::<Step>()
+        variant_names::<ClusterStep>()
     }
 
     fn action_kind(&self, action: &Action) -> usize {
@@ -100,15 +100,15 @@ impl Describe for Cluster {
         match kind {
             "produce" => self.bounds.records > 0,
             "deliver" => !budget.forbids_delays(),
-            "fence" => budget.allows(Fault::Fencing),
-            "crash" => budget.allows(Fault::Crash),
-            "lose-disk" => budget.allows(Fault::DiskLoss),
-            "shut-down" => budget.allows(Fault::Shutdown),
-            "lag-timeout" => budget.allows(Fault::LagTimeout),
-            "proposal-timeout" => budget.allows(Fault::ProposalTimeout),
-            "elect" => budget.allows(Fault::Election),
-            "reassign" => budget.allows(Fault::Reassignment),
-            "min-isr" => budget.allows(Fault::MinIsrChange),
+            "fence" => budget.allows(BoundedFault::Fencing),
+            "crash" => budget.allows(BoundedFault::Crash),
+            "lose-disk" => budget.allows(BoundedFault::DiskLoss),
+            "shut-down" => budget.allows(BoundedFault::Shutdown),
+            "lag-timeout" => budget.allows(BoundedFault::LagTimeout),
+            "proposal-timeout" => budget.allows(BoundedFault::ProposalTimeout),
+            "elect" => budget.allows(BoundedFault::Election),
+            "reassign" => budget.allows(BoundedFault::Reassignment),
+            "min-isr" => budget.allows(BoundedFault::MinIsrChange),
             _ => false,
         }
     }
@@ -139,15 +139,17 @@ impl Describe for Cluster {
         };
         let node = column(action.step.node());
         Some(match action.step {
-            Step::Deliver(lane) => lane.ends().map(column).into(),
-            Step::Produce(..)
-            | Step::Elect(_)
-            | Step::Reassign(_)
-            | Step::Cancel
-            | Step::MinIsr(_) => (CLIENT_COLUMN, node),
-            Step::Timer(_, FetchExpires(link, _)) => (node, column(Some(follower_of(link)))),
-            Step::Timer(_, Fetch(..)) => (node, node),
-            Step::Timer(..) | Step::Start(_) | Step::ShutDown(_) => (node, CONTROLLER_COLUMN),
+            ClusterStep::Deliver(lane) => lane.ends().map(column).into(),
+            ClusterStep::Produce(..)
+            | ClusterStep::Elect(_)
+            | ClusterStep::Reassign(_)
+            | ClusterStep::Cancel
+            | ClusterStep::MinIsr(_) => (CLIENT_COLUMN, node),
+            ClusterStep::Timer(_, FetchExpires(link, _)) => (node, column(Some(follower_of(link)))),
+            ClusterStep::Timer(_, Fetch(..)) => (node, node),
+            ClusterStep::Timer(..) | ClusterStep::Start(_) | ClusterStep::ShutDown(_) => {
+                (node, CONTROLLER_COLUMN)
+            }
             _ => (node, node),
         })
     }
@@ -179,7 +181,7 @@ impl Describe for Cluster {
         };
 
         let mut sentences = match self.guarantees[property].violation {
-            Violation::Stuck => self.recovery_sentences(&last.state),
+            ViolationSignal::Stuck => self.recovery_sentences(&last.state),
             _ => self.violation_sentences(property, &before.state, action),
         };
 
@@ -195,7 +197,7 @@ impl Describe for Cluster {
     }
 }
 
-impl Cluster {
+impl ClusterModel {
     /// Describes the first moment of an action that violates a property. A later message can end the violation.
     fn violation_sentences(&self, property: usize, from: &State, action: &Action) -> Vec<String> {
         let moments = self.moments(from, action);
@@ -208,7 +210,7 @@ impl Cluster {
         let (state, effects) = first.unwrap_or((&action.next, &[]));
 
         let reported = effects.iter().filter_map(|effect| match effect {
-            Effect::Violated(property) => {
+            HandlerEffect::Violated(property) => {
                 Some(format!("A node's check of {} fails.", property.name()))
             }
             _ => None,
@@ -241,7 +243,7 @@ impl Cluster {
 
         // A timer that changes no variable would only lengthen the story.
         for (from, action) in &trail {
-            if matches!(action.step, Step::Start(_) | Step::Expire(_))
+            if matches!(action.step, ClusterStep::Start(_) | ClusterStep::Expire(_))
                 || self.variables(from) != self.variables(&action.next)
             {
                 sentences.push(format!("Then {}.", self.action_label(from, action)));
@@ -339,7 +341,7 @@ fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
 }
 
 /// Says how a committed record violates a guarantee. `None` if it does not.
-fn problem_of(record: &Record, guarantee: Guarantee, state: &State) -> Option<String> {
+fn problem_of(record: &LedgerRecord, guarantee: Guarantee, state: &State) -> Option<String> {
     let view = state.nodes.view();
     if guarantee.info.name == CandidatesComplete.name() && record.is_guaranteed() {
         let candidate = BrokerIndex(view.incomplete_candidate(record.id)? as u16);
@@ -354,7 +356,7 @@ fn problem_of(record: &Record, guarantee: Guarantee, state: &State) -> Option<St
         ));
     }
 
-    if let Violation::Loss(covers) = guarantee.violation
+    if let ViolationSignal::Loss(covers) = guarantee.violation
         && covers(record)
         && view.is_lost(record.id)
     {

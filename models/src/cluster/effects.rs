@@ -10,7 +10,7 @@ use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::node::broker::BrokerTimer;
 use isrlab_protocol::node::{
     AlteredPartition, Arena, Body, BrokerChangeKind, Config, ConnectionId, Context, ControllerNode,
-    Delay, Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal,
+    DelayKind, Effects, Generation, LargestTimestamp, Message, NodeEvent, ProduceBatch, Proposal,
     Timer,
 };
 use isrlab_protocol::properties::partition::RecordId;
@@ -20,14 +20,14 @@ use isrlab_protocol::{Offset, ProduceError, TimeMs};
 
 use super::choices::Choices;
 use super::shared::Shared;
-use super::step::{Direction, FIRST_PRODUCER_LINK, Lane};
+use super::step::{FIRST_PRODUCER_LINK, Lane, LinkDirection};
 
 /// The time of every step.
 pub(crate) const NOW: SimTime = SimTime::ZERO;
 
 /// An effect of a handler outside its node.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Effect {
+pub(crate) enum HandlerEffect {
     Send(Lane, Shared<Message>),
     /// A leader has appended a record under this `min.insync.replicas`.
     Appended(RecordId, u8),
@@ -54,7 +54,7 @@ pub(crate) struct Recorder<'a> {
     races: &'a mut Choices,
     /// A copy of the controller, if the broker writes its ISRs there.
     pub zookeeper: Option<ControllerNode>,
-    pub effects: Vec<Effect>,
+    pub effects: Vec<HandlerEffect>,
     /// The timers that fire within the same step. The search chooses when the others do.
     pub due: VecDeque<(Generation, BrokerTimer)>,
 }
@@ -88,32 +88,33 @@ impl<'a> Recorder<'a> {
         self.node.expect("only brokers fetch and write ISRs")
     }
 
-    fn send(&mut self, link: ConnectionId, direction: Direction, mut message: Message) {
+    fn send(&mut self, link: ConnectionId, direction: LinkDirection, mut message: Message) {
         // Messages have no size here, and equal fetches must be equal states.
         if let Body::Fetch(fetch) = &mut message.body {
             fetch.partitions = 0;
             fetch.changed.dedup_by_key(|changed| changed.partition);
         }
 
-        // Producers are not nodes here. `Effect::Acknowledged` stands for the response to them.
+        // Producers are not nodes here. `HandlerEffect::Acknowledged` stands for the response to them.
         if link.0 < FIRST_PRODUCER_LINK {
             let lane = Lane::of(link, direction, &message.body);
-            self.effects.push(Effect::Send(lane, Shared::new(message)));
+            self.effects
+                .push(HandlerEffect::Send(lane, Shared::new(message)));
         }
     }
 }
 
 impl Effects for Recorder<'_> {
     fn request(&mut self, link: ConnectionId, message: Message) {
-        self.send(link, Direction::Request, message);
+        self.send(link, LinkDirection::Request, message);
     }
 
     fn respond(&mut self, link: ConnectionId, message: Message, _: SimTime) {
-        self.send(link, Direction::Response, message);
+        self.send(link, LinkDirection::Response, message);
     }
 
     fn notify(&mut self, link: ConnectionId, message: Message) {
-        self.send(link, Direction::Request, message);
+        self.send(link, LinkDirection::Request, message);
     }
 
     fn set_timer(&mut self, at: SimTime, timer: Timer) {
@@ -126,17 +127,19 @@ impl Effects for Recorder<'_> {
 
     fn emit(&mut self, event: NodeEvent<'_>) {
         self.effects.push(match event {
-            NodeEvent::Appended { replica, .. } => Effect::Appended(
-                (replica.term(), replica.log().log_end_offset - 1),
+            NodeEvent::Appended { replica, .. } => HandlerEffect::Appended(
+                (replica.stint(), replica.log().log_end_offset - 1),
                 replica.settings(self.config).min_insync_replicas as u8,
             ),
             // Each record has its own producer, with the record's index.
-            NodeEvent::BatchCommitted(_, batch) => Effect::Acknowledged(batch.producer as usize),
-            NodeEvent::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
-            NodeEvent::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
-            NodeEvent::Held(_, properties) => Effect::Held(properties),
-            NodeEvent::Violated { property, .. } => Effect::Violated(property),
-            NodeEvent::ShutdownMissed(_) => Effect::Violated(Property::ControllerActs),
+            NodeEvent::BatchCommitted(_, batch) => {
+                HandlerEffect::Acknowledged(batch.producer as usize)
+            }
+            NodeEvent::Process(id, BrokerChangeKind::Stopped) => HandlerEffect::Stopped(id),
+            NodeEvent::Process(id, BrokerChangeKind::Halted) => HandlerEffect::Halted(id),
+            NodeEvent::Held(_, properties) => HandlerEffect::Held(properties),
+            NodeEvent::Violated { property, .. } => HandlerEffect::Violated(property),
+            NodeEvent::ShutdownMissed(_) => HandlerEffect::Violated(Property::ControllerActs),
             _ => return,
         });
     }
@@ -152,7 +155,7 @@ impl Effects for Recorder<'_> {
         &mut self,
         proposal: &Proposal,
     ) -> Result<AlteredPartition, ControllerError> {
-        self.effects.push(Effect::WroteZooKeeper);
+        self.effects.push(HandlerEffect::WroteZooKeeper);
         let broker = self.broker();
         let zookeeper = self
             .zookeeper
@@ -187,7 +190,7 @@ impl Effects for Recorder<'_> {
         None
     }
 
-    fn draw(&mut self, _: Delay) -> SimDuration {
+    fn draw(&mut self, _: DelayKind) -> SimDuration {
         SimDuration::ZERO
     }
 

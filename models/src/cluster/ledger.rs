@@ -7,13 +7,13 @@ use isrlab_protocol::ReplicaSet;
 use isrlab_protocol::properties::partition::{PartitionView, RecordId};
 use smallvec::SmallVec;
 
-use super::bounds::Fault;
+use super::bounds::BoundedFault;
 use super::nodes::Nodes;
-use super::step::Step;
+use super::step::ClusterStep;
 
 /// The history of a record that a leader has appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Record {
+pub(crate) struct LedgerRecord {
     pub id: RecordId,
     pub is_acknowledged: bool,
     /// The record has been below the high watermark of a serving leader, so a consumer may have read it.
@@ -24,7 +24,7 @@ pub(crate) struct Record {
     destroyed: ReplicaSet,
 }
 
-impl Record {
+impl LedgerRecord {
     /// Whether Kafka must keep it: faults have destroyed fewer than `min.insync.replicas` copies.
     pub(crate) fn is_guaranteed(&self) -> bool {
         self.destroyed.len() < self.copies.into()
@@ -35,7 +35,7 @@ impl Record {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Ledger {
     /// All records, in the order of their appends.
-    pub records: SmallVec<[Record; 2]>,
+    pub records: SmallVec<[LedgerRecord; 2]>,
     /// The controller's `min.insync.replicas`.
     pub min_isr: u8,
     /// The brokers that have ever crashed, with or without their disks.
@@ -54,7 +54,7 @@ impl Ledger {
 
     /// Notes a new record. `min_isr` is the leader's value, which may be stale.
     pub(crate) fn append(&mut self, id: RecordId, min_isr: u8) {
-        self.records.push(Record {
+        self.records.push(LedgerRecord {
             id,
             is_acknowledged: false,
             is_committed: false,
@@ -64,21 +64,21 @@ impl Ledger {
     }
 
     /// Notes how a step changes Kafka's promises. `nodes` must still have the logs from before the step.
-    pub(crate) fn before_step(&mut self, step: Step, nodes: &Nodes) {
+    pub(crate) fn before_step(&mut self, step: ClusterStep, nodes: &Nodes) {
         self.is_reconfigured |= matches!(
             step.fault(),
-            Some(Fault::Reassignment | Fault::MinIsrChange)
+            Some(BoundedFault::Reassignment | BoundedFault::MinIsrChange)
         );
 
         match step {
-            Step::MinIsr(value) => {
+            ClusterStep::MinIsr(value) => {
                 self.min_isr = value;
                 for record in &mut self.records {
                     record.copies = record.copies.min(value);
                 }
             }
-            Step::Crash(id) => self.crashed.insert(id.index()),
-            Step::LoseDisk(id) => {
+            ClusterStep::Crash(id) => self.crashed.insert(id.index()),
+            ClusterStep::LoseDisk(id) => {
                 self.crashed.insert(id.index());
                 self.note_disk_loss(id.index(), nodes);
             }
@@ -104,20 +104,20 @@ impl Ledger {
     /// Whether logs can differ, and must not. After an allowed loss they may, because a new record can take an
     /// offset that another replica still has.
     pub(crate) fn logs_must_agree(&self) -> bool {
-        self.records.len() > 1 && self.records.iter().all(Record::is_guaranteed)
+        self.records.len() > 1 && self.records.iter().all(LedgerRecord::is_guaranteed)
     }
 
-    pub(crate) fn guaranteed(&self) -> impl Iterator<Item = &Record> {
+    pub(crate) fn guaranteed(&self) -> impl Iterator<Item = &LedgerRecord> {
         self.records.iter().filter(|record| record.is_guaranteed())
     }
 
     /// Marks the records that are acknowledged or readable now as committed, for the rest of the run.
     pub(crate) fn note_commits(&mut self, view: &PartitionView<'_>) {
         for record in &mut self.records {
-            let (term, offset) = record.id;
+            let (stint, offset) = record.id;
             let is_readable = || {
                 view.readable()
-                    .any(|(log, end)| view.history.contains(log, end, term, offset))
+                    .any(|(log, end)| view.history.contains(log, end, stint, offset))
             };
             record.is_committed = record.is_committed || record.is_acknowledged || is_readable();
         }

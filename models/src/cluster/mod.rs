@@ -35,12 +35,14 @@ use isrlab_protocol::Profile;
 use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
-use crate::check::{Glossary, ModelFamily, Models, ProfileNoun, Results, StateSpace, summary};
+use crate::check::{
+    FamilyResults, Glossary, ModelFamily, Models, ProfileNoun, StateSpace, summary,
+};
 use crate::error::CheckError;
-use crate::parameter::{Parameter, Values};
+use crate::parameter::{ModelParameter, ParameterValues};
 use bounds::{Bounds, LaneKind};
-use model::Cluster;
-use survey::{SEARCHES, Search};
+use model::ClusterModel;
+use survey::{SEARCHES, SurveySearch};
 
 const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, \
     request timeouts (but see --proposal-timeouts), \
@@ -63,75 +65,75 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
     alias: None,
     about: "Does a small cluster keep its records through faults and late messages?",
     parameters: &[
-        Parameter::names(
+        ModelParameter::names(
             "search",
             || SEARCHES.iter().map(|search| search.name).collect(),
             "Take the profile and limits of this default search, such as cleared-elr; repeatable. Other options change them. An unknown name lists all",
         ),
-        Parameter::flag(
+        ModelParameter::flag(
             "all",
             "Add the large searches, and do not stop any at its known bug",
         )
         .keeps_survey(),
-        Parameter::names(
+        ModelParameter::names(
             "profile",
             || Profile::all().map(|profile| profile.base_name()).collect(),
             "Check this profile or release, such as kafka-3.9.1 (see `isrlab list --profiles`); repeatable [default: the latest]",
         )
         .covering(|profile| Some(profile.base_name())),
-        Parameter::names(
+        ModelParameter::names(
             "defect",
             || Defect::NAMES.to_vec(),
             "Add this known bug (see `isrlab list --profiles`); repeatable",
         ),
-        Parameter::names(
+        ModelParameter::names(
             "fixed",
             || Fix::values().map(Fix::name).collect(),
             "Remove this known bug; repeatable. `all` applies all our proposed fixes",
         ),
-        Parameter::number("brokers", 2, "Number of brokers (2 to 4)"),
-        Parameter::optional("replicas", "Replicas at the start [default: all brokers]"),
-        Parameter::number("min-isr", 2, "min.insync.replicas at the start"),
-        Parameter::number(
+        ModelParameter::number("brokers", 2, "Number of brokers (2 to 4)"),
+        ModelParameter::optional("replicas", "Replicas at the start [default: all brokers]"),
+        ModelParameter::number("min-isr", 2, "min.insync.replicas at the start"),
+        ModelParameter::number(
             "records",
             1,
             "Records that are written with acks=all (0 to 9)",
         ),
-        Parameter::number(
+        ModelParameter::number(
             "delays",
             0,
             "Messages that may be late, for any time (0 to 9)",
         ),
-        Parameter::flag(
+        ModelParameter::flag(
             "every-order",
             "Every message may be late; overrides --delays",
         ),
-        Parameter::names(
+        ModelParameter::names(
             "late",
             || LaneKind::DELAYABLE.map(LaneKind::name).to_vec(),
             "Delay only this kind of message; repeatable",
         ),
-        Parameter::optional(
+        ModelParameter::optional(
             "faults",
             "Faults in all (0 to 9), and the default of each kind below except disk losses and \
              proposal timeouts [default: 2, unless a kind is given]",
         ),
-        Parameter::optional("fencings", "Sessions that expire while their broker runs"),
-        Parameter::optional("crashes", "Crashes that keep the log"),
-        Parameter::optional("disk-losses", "Crashes that lose the log"),
-        Parameter::optional("shutdowns", "Controlled shutdowns"),
-        Parameter::optional(
+        ModelParameter::optional("fencings", "Sessions that expire while their broker runs"),
+        ModelParameter::optional("crashes", "Crashes that keep the log"),
+        ModelParameter::optional("disk-losses", "Crashes that lose the log"),
+        ModelParameter::optional("shutdowns", "Controlled shutdowns"),
+        ModelParameter::optional(
             "lag-timeouts",
             "Times that replica.lag.time.max.ms runs out for a follower",
         ),
-        Parameter::optional(
+        ModelParameter::optional(
             "proposal-timeouts",
             "AlterPartition requests that time out and are sent again; needs delays",
         ),
-        Parameter::optional("elections", "Times that an operator moves the leadership"),
-        Parameter::optional("reassignments", "Reassignments that start or are cancelled"),
-        Parameter::optional("min-isr-changes", "Changes of min.insync.replicas"),
-        Parameter::names(
+        ModelParameter::optional("elections", "Times that an operator moves the leadership"),
+        ModelParameter::optional("reassignments", "Reassignments that start or are cancelled"),
+        ModelParameter::optional("min-isr-changes", "Changes of min.insync.replicas"),
+        ModelParameter::names(
             "steps",
             Vec::new,
             "Take only these steps, as printed below a counterexample",
@@ -143,7 +145,7 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
 };
 
 /// Returns a model for each selected built-in search, or else for each selected profile.
-fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
+fn models(values: &ParameterValues) -> Result<Vec<StateSpace>, CheckError> {
     if values.is_given("search") && values.names("profile").len() > 1 {
         let what = "one --search under several profiles; give one --profile".to_owned();
         return Err(CheckError::Unrepresentable(what));
@@ -156,7 +158,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
             |search| search.name,
             |search| !search.is_large(),
         );
-        let space = |search: Search| {
+        let space = |search: SurveySearch| {
             let merged = search.values(values);
             state_space(search.name, profiles(&merged).last(), &merged, values)
         };
@@ -177,7 +179,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
 }
 
 /// Returns the profiles that `--profile` names, in the order of the arguments.
-fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
+fn profiles(values: &ParameterValues) -> impl Iterator<Item = Profile> {
     values
         .names("profile")
         .into_iter()
@@ -189,11 +191,11 @@ fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
 fn state_space(
     search: &str,
     profile: Option<Profile>,
-    values: &Values,
-    given: &Values,
+    values: &ParameterValues,
+    given: &ParameterValues,
 ) -> Result<StateSpace, CheckError> {
     let profile = profile.unwrap_or_else(|| Profile::LATEST.clone());
-    let mut model = Cluster::new(Bounds::new(profile, values)?);
+    let mut model = ClusterModel::new(Bounds::new(profile, values)?);
     let bounds = &model.bounds;
     if given.is_given("late") && bounds.budget.forbids_delays() {
         return Err(CheckError::Invalid(
@@ -232,7 +234,7 @@ fn state_space(
 }
 
 /// Writes the summary, the definitions of its terms, and the list of what the model leaves out.
-fn summarize(results: &mut Results) {
+fn summarize(results: &mut FamilyResults) {
     if results.survey {
         summarize_survey(results);
     } else {
@@ -250,7 +252,7 @@ fn summarize(results: &mut Results) {
 }
 
 /// Summarizes the built-in searches. In their cells, `profile` is the name of the search.
-fn summarize_survey(results: &mut Results) {
+fn summarize_survey(results: &mut FamilyResults) {
     results.summary = survey_totals(results);
     let has_stopped_at_bug = results
         .reports
@@ -275,7 +277,7 @@ fn summarize_survey(results: &mut Results) {
 }
 
 /// Says how many searches find their bug, and how many of the searches with fixes pass.
-fn survey_totals(results: &Results) -> Vec<String> {
+fn survey_totals(results: &FamilyResults) -> Vec<String> {
     let searches = results.matrix.iter().map(|cell| &*cell.profile).unique();
     let (bugs, controls): (Vec<_>, Vec<_>) =
         searches.partition(|search| !search.ends_with("-fixed"));

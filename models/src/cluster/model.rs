@@ -1,6 +1,6 @@
 //! The stateright model: which steps a state allows, and whether it recovers.
 //!
-//! A [`Step`] can end in several ways, because its messages may be delayed and its handlers have races.
+//! A [`ClusterStep`] can end in several ways, because its messages may be delayed and its handlers have races.
 //! Each way is one [`Action`] of the search.
 //!
 //! A state *recovers* if the partition becomes healthy once faults, records and delays stop. The test for that
@@ -18,14 +18,16 @@ use isrlab_protocol::properties::PropertySet;
 use itertools::Itertools;
 use stateright::Model;
 
-use super::bounds::{Bounds, Budget, Fault};
+use super::bounds::{BoundedFault, Bounds, FaultBudget};
 use super::choices::Choices;
 use super::ledger::Ledger;
 use super::nodes::{Handlers, REPLICA, message};
 use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
-use super::step::{Channel, Lane, Step, brokers_of};
-use super::world::{Detail, Envelope, Guarantee, Moment, Run, State, Violation};
+use super::step::{ClusterStep, Lane, RequestChannel, brokers_of};
+use super::world::{
+    Guarantee, InFlightMessage, Moment, State, StepDetail, StepInProgress, ViolationSignal,
+};
 use crate::error::CheckError;
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
@@ -33,14 +35,14 @@ use crate::error::CheckError;
 const RECOVERY_ROUNDS_MAX: usize = 100;
 
 thread_local! {
-    /// The rounds of timers after which a state is healthy, by its [`Cluster::recovery_key`].
+    /// The rounds of timers after which a state is healthy, by its [`ClusterModel::recovery_key`].
     static RECOVERY_ROUNDS: RefCell<HashMap<u64, usize>> = RefCell::default();
 }
 
 /// A step, with its choices: which messages are delayed, and how each race ends.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Action {
-    pub(crate) step: Step,
+    pub(crate) step: ClusterStep,
     choices: Choices,
     /// The resulting state. It is kept because the step must be taken anyway, to find its choices.
     pub next: State,
@@ -60,17 +62,17 @@ type Trail = Vec<(State, Action)>;
 
 /// The model of one Kafka version within one set of bounds.
 #[derive(Clone)]
-pub(crate) struct Cluster {
+pub(crate) struct ClusterModel {
     pub bounds: Bounds,
     pub handlers: Handlers,
     pub guarantees: Vec<Guarantee>,
-    /// A bit for each guarantee with a [`Violation::Moment`]. They are checked after every handler.
+    /// A bit for each guarantee with a [`ViolationSignal::Moment`]. They are checked after every handler.
     pub momentary_bits: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
 }
 
-impl Cluster {
+impl ClusterModel {
     pub(crate) fn new(bounds: Bounds) -> Self {
         Self::checking(properties::of(&bounds), bounds)
     }
@@ -79,8 +81,8 @@ impl Cluster {
     pub(super) fn checking(guarantees: Vec<Guarantee>, bounds: Bounds) -> Self {
         let momentary = guarantees
             .iter()
-            .positions(|guarantee| matches!(guarantee.violation, Violation::Moment(_)));
-        Cluster {
+            .positions(|guarantee| matches!(guarantee.violation, ViolationSignal::Moment(_)));
+        ClusterModel {
             momentary_bits: momentary.map(|bit| 1 << bit).sum(),
             handlers: Handlers::new(&bounds),
             guarantees,
@@ -110,7 +112,7 @@ impl Cluster {
             state = action.next.clone();
             script.push(action.clone());
         }
-        Ok(Cluster {
+        Ok(ClusterModel {
             script: Some(script),
             ..self
         })
@@ -120,9 +122,9 @@ impl Cluster {
     pub(crate) fn initial_state(&self) -> State {
         let nodes = self.handlers.healthy_nodes(self.bounds.replicas.into());
         let offset = nodes.controller().next_offset() - 1;
-        let metadata_fetches = nodes.iter().map(|(client, _)| Envelope {
+        let metadata_fetches = nodes.iter().map(|(client, _)| InFlightMessage {
             lane: Lane {
-                channel: Channel::Metadata,
+                channel: RequestChannel::Metadata,
                 client,
                 is_request: true,
             },
@@ -134,7 +136,7 @@ impl Cluster {
             in_flight: metadata_fetches.collect(),
             nodes,
             ledger: Ledger::new(self.bounds.min_isr),
-            budget: Budget::NOTHING,
+            budget: FaultBudget::NOTHING,
             halted: ReplicaSet::EMPTY,
             violated: 0,
             is_endless: false,
@@ -149,15 +151,19 @@ impl Cluster {
     }
 
     /// Returns the steps that the budget allows. A node may still refuse one.
-    fn steps(&self, state: &State) -> Vec<Step> {
+    fn steps(&self, state: &State) -> Vec<ClusterStep> {
         let mut steps = Vec::with_capacity(32);
-        steps.extend(state.delayed().map(|envelope| Step::Deliver(envelope.lane)));
+        steps.extend(
+            state
+                .delayed()
+                .map(|envelope| ClusterStep::Deliver(envelope.lane)),
+        );
         for (id, broker) in state.nodes.iter() {
             self.add_broker_steps(state, id, broker, &mut steps);
         }
 
         let partition = state.nodes.partition();
-        if state.budget.allows(Fault::Reassignment) {
+        if state.budget.allows(BoundedFault::Reassignment) {
             // Each non-empty set of brokers is a possible target.
             let targets = (1..1 << self.bounds.brokers).map(ReplicaSet::from_bits);
             let is_new = |target: &ReplicaSet| {
@@ -166,12 +172,12 @@ impl Cluster {
             steps.extend(
                 targets
                     .filter(is_new)
-                    .map(Step::Reassign)
-                    .chain([Step::Cancel]),
+                    .map(ClusterStep::Reassign)
+                    .chain([ClusterStep::Cancel]),
             );
         }
         let min_isrs = (1..=self.bounds.brokers).filter(|&value| value != state.ledger.min_isr);
-        steps.extend(min_isrs.map(Step::MinIsr));
+        steps.extend(min_isrs.map(ClusterStep::MinIsr));
 
         steps.retain(|step| step.fault().is_none_or(|fault| state.budget.allows(fault)));
         steps
@@ -183,43 +189,43 @@ impl Cluster {
         state: &State,
         id: BrokerIndex,
         broker: &Broker,
-        steps: &mut Vec<Step>,
+        steps: &mut Vec<ClusterStep>,
     ) {
         let nodes = &state.nodes;
         let leader = broker.replica(REPLICA).state();
         if leader.is_leading() && broker.is_serving() {
             let record = state.ledger.records.len() as u8;
             if record < self.bounds.records {
-                steps.push(Step::Produce(id, record));
+                steps.push(ClusterStep::Produce(id, record));
             }
-            steps.extend(leader.follower_slots().map(|slot| Step::LagTimeout {
+            steps.extend(leader.follower_slots().map(|slot| ClusterStep::LagTimeout {
                 leader: id,
                 follower: BrokerIndex(slot as u16),
             }));
         }
         if broker.awaits_alter_response() {
-            steps.push(Step::ProposalTimeout(id));
+            steps.push(ClusterStep::ProposalTimeout(id));
         }
 
         // The controller's session can belong to the current process, or to an earlier one.
         match nodes.controller().session_owner(id) {
             Some(owner) if owner == u32::from(broker.incarnation().0) => {
-                steps.push(Step::Fence(id))
+                steps.push(ClusterStep::Fence(id))
             }
-            Some(_) => steps.push(Step::Expire(id)),
+            Some(_) => steps.push(ClusterStep::Expire(id)),
             None => {}
         }
         if nodes.partition().leader != Some(id) {
-            steps.push(Step::Elect(id));
+            steps.push(ClusterStep::Elect(id));
         }
 
         if broker.is_running() {
-            steps.extend([Step::Crash(id), Step::LoseDisk(id)]);
+            steps.extend([ClusterStep::Crash(id), ClusterStep::LoseDisk(id)]);
             if !broker.is_stopping() {
-                steps.push(Step::ShutDown(id));
+                steps.push(ClusterStep::ShutDown(id));
             }
         } else if !state.halted.contains(id.index()) {
-            steps.push(Step::Start(id));
+            steps.push(ClusterStep::Start(id));
         }
 
         // The heartbeat of a healthy broker only matters to another broker's shutdown.
@@ -228,18 +234,18 @@ impl Cluster {
         let timers = broker
             .awaited_timers()
             .filter(|timer| !(skips_heartbeat && matches!(timer, BrokerTimer::Heartbeat(_))));
-        steps.extend(timers.map(|timer| Step::Timer(id, timer)));
+        steps.extend(timers.map(|timer| ClusterStep::Timer(id, timer)));
     }
 
     /// Takes a step with these choices. Returns `None` if a node refuses the step.
     fn take(
         &self,
         state: &State,
-        step: Step,
+        step: ClusterStep,
         choices: &mut Choices,
-        detail: Detail<'_>,
+        detail: StepDetail<'_>,
     ) -> Option<Action> {
-        let run = Run {
+        let run = StepInProgress {
             handlers: &self.handlers,
             guarantees: &self.guarantees,
             momentary_bits: self.momentary_bits,
@@ -263,7 +269,7 @@ impl Cluster {
     pub(crate) fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
         for step in self.steps(state) {
             Choices::for_each(|choices| {
-                if let Some(action) = self.take(state, step, choices, Detail::Checks) {
+                if let Some(action) = self.take(state, step, choices, StepDetail::Checks) {
                     visit(action);
                 }
             });
@@ -277,7 +283,7 @@ impl Cluster {
             from,
             action.step,
             &mut action.choices.rewound(),
-            Detail::Moments(&mut moments),
+            StepDetail::Moments(&mut moments),
         );
         moments
     }
@@ -288,11 +294,12 @@ impl Cluster {
     fn after_timers(&self, mut state: State, mut trail: Option<&mut Trail>) -> State {
         for step in self.steps(&state) {
             let detail = match trail {
-                Some(_) => Detail::Checks,
-                None => Detail::Nodes,
+                Some(_) => StepDetail::Checks,
+                None => StepDetail::Nodes,
             };
             // An earlier step of this round can have made this one impossible.
-            let is_due = !matches!(step, Step::Produce(..)) && self.steps(&state).contains(&step);
+            let is_due =
+                !matches!(step, ClusterStep::Produce(..)) && self.steps(&state).contains(&step);
             if is_due && let Some(action) = self.take(&state, step, &mut Choices::default(), detail)
             {
                 if let Some(trail) = &mut trail {
@@ -317,7 +324,7 @@ impl Cluster {
 
         let mut state = state.clone();
         let mut seen = Vec::new();
-        state.budget = Budget::NOTHING;
+        state.budget = FaultBudget::NOTHING;
         // The rounds that are still needed after those in `seen`: none, or a number from the cache.
         let rounds_left = loop {
             if state.is_healthy() {
@@ -360,7 +367,7 @@ impl Cluster {
     }
 }
 
-impl Model for Cluster {
+impl Model for ClusterModel {
     type State = State;
     type Action = Action;
 

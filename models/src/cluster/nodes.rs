@@ -1,7 +1,7 @@
 //! Calls the handlers of the protocol's brokers and controller.
 //!
-//! A *node* is a broker or the controller, and a *handler* is its code for one [`Input`]. A call runs on a copy of
-//! the node, and returns an [`Outcome`]. If the handler has a race, there is one outcome for each way it can end.
+//! A *node* is a broker or the controller, and a *handler* is its code for one [`HandlerInput`]. A call runs on a copy of
+//! the node, and returns a [`HandlerOutput`]. If the handler has a race, there is one outcome for each way it can end.
 //!
 //! After a call the node is *normalised*: it resets counters and other values that do not affect its behaviour, so
 //! equivalent states become equal. A node has far fewer states than the cluster, so each call's result is cached.
@@ -24,14 +24,14 @@ use isrlab_protocol::partition::Epochs;
 use isrlab_protocol::properties::partition::PartitionView;
 use isrlab_protocol::records::Records;
 use isrlab_protocol::settings::ReplicationSettings;
-use isrlab_protocol::{Acks, LeaderSettings, TermId, TimeMs};
+use isrlab_protocol::{Acks, LeaderSettings, StintId, TimeMs};
 use smallvec::SmallVec;
 
 use super::bounds::{BROKERS_MAX, Bounds};
 use super::choices::Choices;
-use super::effects::{Effect, NOW, Recorder};
+use super::effects::{HandlerEffect, NOW, Recorder};
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint, free_unused};
-use super::step::{FIRST_PRODUCER_LINK, Lane, Step, brokers_of};
+use super::step::{ClusterStep, FIRST_PRODUCER_LINK, Lane, brokers_of};
 
 /// The model's only partition.
 const PARTITION: PartitionIndex = PartitionIndex(0);
@@ -40,10 +40,10 @@ pub(crate) const REPLICA: ReplicaIndex = ReplicaIndex(0);
 
 thread_local! {
     /// The outcomes of each call, by the fingerprint of all that it can read.
-    static OUTCOMES: RefCell<HashMap<u64, Rc<[Outcome]>>> = RefCell::default();
+    static OUTCOMES: RefCell<HashMap<u64, Rc<[HandlerOutput]>>> = RefCell::default();
 }
 
-/// The terms of all logs. Every record has one byte and no sequence number.
+/// The stints of all logs. Every record has one byte and no sequence number.
 #[derive(Clone, Debug)]
 struct Logs(Records);
 
@@ -106,7 +106,7 @@ impl Nodes {
     }
 
     /// Replaces the nodes that a call has changed. The caller applies the outcome's effects.
-    pub(crate) fn apply(&mut self, outcome: &Outcome) {
+    pub(crate) fn apply(&mut self, outcome: &HandlerOutput) {
         if let Some(ChangedBroker { id, broker, logs }) = &outcome.broker {
             self.brokers[id.index()].set(broker);
             self.logs.set(logs);
@@ -119,21 +119,21 @@ impl Nodes {
 
 /// The input of one handler.
 #[derive(Debug, Hash)]
-pub(crate) enum Input {
-    /// Any step but [`Step::Deliver`].
-    Step(Step),
+pub(crate) enum HandlerInput {
+    /// Any step but [`ClusterStep::Deliver`].
+    Step(ClusterStep),
     Message(Lane, Shared<Message>),
     /// The controller reacts to a leader's write to ZooKeeper.
     Watch,
 }
 
-impl Input {
+impl HandlerInput {
     /// Returns the node that handles the input. `None` is the controller.
     pub(crate) fn node(&self) -> Option<BrokerIndex> {
         match self {
-            Input::Step(step) => step.node(),
-            Input::Message(lane, _) => lane.receiver(),
-            Input::Watch => None,
+            HandlerInput::Step(step) => step.node(),
+            HandlerInput::Message(lane, _) => lane.receiver(),
+            HandlerInput::Watch => None,
         }
     }
 }
@@ -148,10 +148,10 @@ struct ChangedBroker {
 
 /// The new nodes and the effects of one call.
 #[derive(PartialEq)]
-pub(crate) struct Outcome {
+pub(crate) struct HandlerOutput {
     broker: Option<ChangedBroker>,
     controller: Option<Shared<ControllerNode>>,
-    pub effects: Vec<Effect>,
+    pub effects: Vec<HandlerEffect>,
 }
 
 /// Runs the nodes' code under one configuration.
@@ -230,7 +230,7 @@ impl Handlers {
                     partition: 0,
                 };
                 replica =
-                    replica.with_state(state, TermId::EMPTY, first_epochs, &mut arena.records);
+                    replica.with_state(state, StintId::EMPTY, first_epochs, &mut arena.records);
             }
 
             let mut broker = Broker::running(id, vec![replica], &epochs, offset);
@@ -250,7 +250,7 @@ impl Handlers {
     }
 
     /// Returns an outcome for each distinct result of the handler's races; none if it refuses a command.
-    pub(crate) fn call(&self, nodes: &Nodes, input: &Input) -> Rc<[Outcome]> {
+    pub(crate) fn call(&self, nodes: &Nodes, input: &HandlerInput) -> Rc<[HandlerOutput]> {
         // The key has only the nodes that the call can read, so that many states of the cluster share it.
         let node = input.node();
         let broker = node.map(|id| (&nodes.brokers[id.index()], &nodes.logs));
@@ -289,9 +289,9 @@ impl Handlers {
         &self,
         nodes: &Nodes,
         id: BrokerIndex,
-        input: &Input,
+        input: &HandlerInput,
         mut recorder: Recorder<'_>,
-    ) -> Outcome {
+    ) -> HandlerOutput {
         let mut broker = Broker::clone(&nodes.brokers[id.index()]);
         let mut arena = Arena {
             records: nodes.logs.0.clone(),
@@ -302,7 +302,9 @@ impl Handlers {
         handle(&mut broker, input, &mut recorder.context(&mut arena));
         while let Some((generation, timer)) = recorder.due.pop_front() {
             // A refused registration is repeated in a later step.
-            if timer != BrokerTimer::Register || matches!(input, Input::Step(Step::Start(_))) {
+            if timer != BrokerTimer::Register
+                || matches!(input, HandlerInput::Step(ClusterStep::Start(_)))
+            {
                 broker.on_timer(generation, timer, &mut recorder.context(&mut arena));
             }
         }
@@ -311,7 +313,7 @@ impl Handlers {
             broker.normalise(&recorder.context(&mut arena));
         }
 
-        Outcome {
+        HandlerOutput {
             broker: Some(ChangedBroker {
                 id,
                 broker: Shared::new(broker),
@@ -326,9 +328,9 @@ impl Handlers {
     fn call_controller(
         &self,
         nodes: &Nodes,
-        input: &Input,
+        input: &HandlerInput,
         mut recorder: Recorder<'_>,
-    ) -> Option<Outcome> {
+    ) -> Option<HandlerOutput> {
         let mut node = ControllerNode::clone(&nodes.controller);
 
         // The controller writes the metadata of clients, which nothing here reads.
@@ -344,18 +346,20 @@ impl Handlers {
         };
         let cx = &mut recorder.context(&mut arena);
         match *input {
-            Input::Message(lane, ref message) => {
+            HandlerInput::Message(lane, ref message) => {
                 node.on_message(lane.client, Message::clone(message), cx)
             }
-            Input::Step(Step::Fence(id) | Step::Expire(id)) => _ = node.expire_session(id, cx),
-            Input::Step(step) => {
+            HandlerInput::Step(ClusterStep::Fence(id) | ClusterStep::Expire(id)) => {
+                _ = node.expire_session(id, cx)
+            }
+            HandlerInput::Step(step) => {
                 let is_accepted = node.administer(cx, |controller| administer(controller, step));
                 if !is_accepted {
                     return None;
                 }
             }
             // An empty command makes the controller run its pending tasks.
-            Input::Watch => _ = node.administer(cx, |_| true),
+            HandlerInput::Watch => _ = node.administer(cx, |_| true),
         }
 
         if self.config.profile.controller.has_zookeeper() {
@@ -365,7 +369,7 @@ impl Handlers {
             forget_sent_metadata(&mut node, &recorder.effects);
         }
 
-        Some(Outcome {
+        Some(HandlerOutput {
             broker: None,
             controller: Some(self.share(node)),
             effects: recorder.effects,
@@ -382,9 +386,9 @@ impl Handlers {
 }
 
 /// Lets the controller drop the metadata records that it has sent. That is safe because no response is lost.
-fn forget_sent_metadata(controller: &mut ControllerNode, effects: &[Effect]) {
+fn forget_sent_metadata(controller: &mut ControllerNode, effects: &[HandlerEffect]) {
     for effect in effects {
-        if let Effect::Send(lane, message) = effect
+        if let HandlerEffect::Send(lane, message) = effect
             && let Body::MetadataUpdate(update) = &message.body
         {
             controller.expect_metadata_fetch(lane.client, update.offset);
@@ -395,19 +399,21 @@ fn forget_sent_metadata(controller: &mut ControllerNode, effects: &[Effect]) {
 /// Passes an input to the matching handler of a broker.
 ///
 /// The return values of faults are ignored. The search only needs the broker's new state and its effects.
-fn handle(broker: &mut Broker, input: &Input, cx: &mut Context<'_>) {
+fn handle(broker: &mut Broker, input: &HandlerInput, cx: &mut Context<'_>) {
     match *input {
-        Input::Message(lane, ref message) => {
+        HandlerInput::Message(lane, ref message) => {
             broker.on_message(lane.link(), Message::clone(message), cx)
         }
-        Input::Step(Step::Produce(_, record)) => produce(broker, record.into(), cx),
-        Input::Step(Step::Crash(_)) => _ = broker.crash(Disk::Kept, None, cx),
-        Input::Step(Step::LoseDisk(_)) => _ = broker.crash(Disk::Empty, None, cx),
-        Input::Step(Step::ShutDown(_)) => _ = broker.shut_down(None, cx),
-        Input::Step(Step::Start(_)) => broker.start(cx),
-        Input::Step(Step::LagTimeout { follower, .. }) => _ = broker.time_out(follower, cx),
-        Input::Step(Step::ProposalTimeout(_)) => broker.repeat_alter_request(cx),
-        Input::Step(Step::Timer(_, timer)) => {
+        HandlerInput::Step(ClusterStep::Produce(_, record)) => produce(broker, record.into(), cx),
+        HandlerInput::Step(ClusterStep::Crash(_)) => _ = broker.crash(Disk::Kept, None, cx),
+        HandlerInput::Step(ClusterStep::LoseDisk(_)) => _ = broker.crash(Disk::Empty, None, cx),
+        HandlerInput::Step(ClusterStep::ShutDown(_)) => _ = broker.shut_down(None, cx),
+        HandlerInput::Step(ClusterStep::Start(_)) => broker.start(cx),
+        HandlerInput::Step(ClusterStep::LagTimeout { follower, .. }) => {
+            _ = broker.time_out(follower, cx)
+        }
+        HandlerInput::Step(ClusterStep::ProposalTimeout(_)) => broker.repeat_alter_request(cx),
+        HandlerInput::Step(ClusterStep::Timer(_, timer)) => {
             // These two compare the clock with a deadline. They store no time but a request's timeout.
             match timer {
                 BrokerTimer::Fetch(..) => cx.now = NOW + cx.config.settings.replica_fetch_backoff,
@@ -460,12 +466,14 @@ pub(crate) fn message(body: Body) -> Message {
 }
 
 /// Runs an operator's command, and returns whether the controller accepted it.
-fn administer(controller: &mut Controller, step: Step) -> bool {
+fn administer(controller: &mut Controller, step: ClusterStep) -> bool {
     match step {
-        Step::Elect(id) => controller.prefer_leader(PARTITION, id),
-        Step::Reassign(target) => controller.reassign(PARTITION, &brokers_of(target)).is_ok(),
-        Step::Cancel => controller.cancel_reassignment(PARTITION).is_ok(),
-        Step::MinIsr(value) => {
+        ClusterStep::Elect(id) => controller.prefer_leader(PARTITION, id),
+        ClusterStep::Reassign(target) => {
+            controller.reassign(PARTITION, &brokers_of(target)).is_ok()
+        }
+        ClusterStep::Cancel => controller.cancel_reassignment(PARTITION).is_ok(),
+        ClusterStep::MinIsr(value) => {
             controller.set_min_insync_replicas(PARTITION, value.into());
             true
         }

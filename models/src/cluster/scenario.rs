@@ -23,10 +23,10 @@ use isrlab_sim::summary::PropertyHistory;
 use isrlab_sim::{RunOptions, Simulation};
 use itertools::Itertools;
 
-use super::model::{Action, Cluster};
+use super::model::{Action, ClusterModel};
 use super::properties::NOTHING_IS_LOST;
-use super::step::{Step, brokers_of, number};
-use super::world::{Envelope, Moment, State};
+use super::step::{ClusterStep, brokers_of, number};
+use super::world::{InFlightMessage, Moment, State};
 use crate::replay::{ReplayError, timed_step};
 
 /// The time between two steps. All times here are in milliseconds.
@@ -43,7 +43,7 @@ const LAG_TIME_MIN_MS: u64 = 30_000;
 /// The run continues for this many lag timeouts after the last step, which gives the cluster time to recover.
 const LAG_TIMES_AFTER_STEPS: u64 = 3;
 
-impl Cluster {
+impl ClusterModel {
     /// Converts a counterexample of this model into the text of a scenario file.
     pub(super) fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
@@ -69,7 +69,7 @@ impl Cluster {
 struct PlannedFault {
     fault: Fault,
     /// The step that will end the fault. `None` if the fault has ended, or has no length.
-    ended_by: Option<Step>,
+    ended_by: Option<ClusterStep>,
 }
 
 /// The faults and writes that imitate a counterexample, each with its time.
@@ -86,7 +86,7 @@ struct Timeline {
 impl Timeline {
     /// Plans all steps of a counterexample. `trace` has their texts, and `path` has their states and actions.
     fn new(
-        model: &Cluster,
+        model: &ClusterModel,
         trace: &Trace,
         path: &[PathStep<State, Action>],
         hold_offset_ms: u64,
@@ -122,7 +122,7 @@ impl Timeline {
         &mut self,
         kind: FaultKind,
         broker: Option<BrokerIndex>,
-        ended_by: Option<Step>,
+        ended_by: Option<ClusterStep>,
     ) -> &mut Fault {
         let fault = Fault {
             name: format!("{}-{}", kind.name(), self.faults.len() + 1),
@@ -135,7 +135,7 @@ impl Timeline {
     }
 
     /// Ends each earlier fault whose ending step matches `is_taken`.
-    fn end(&mut self, is_taken: impl Fn(Step) -> bool) {
+    fn end(&mut self, is_taken: impl Fn(ClusterStep) -> bool) {
         let now = SimDuration::from_millis(self.now_ms);
         for PlannedFault { fault, ended_by } in &mut self.faults {
             let start = fault.at.0;
@@ -143,7 +143,7 @@ impl Timeline {
                 continue;
             }
             match ended_by.take_if(|step| is_taken(*step)) {
-                Some(Step::Start(_)) => fault.restart_after = Some((now - start).into()),
+                Some(ClusterStep::Start(_)) => fault.restart_after = Some((now - start).into()),
                 Some(_) => fault.length = Some((now - start).into()),
                 None => {}
             }
@@ -151,7 +151,7 @@ impl Timeline {
     }
 
     /// Delays a message until the step that delivers it. The hold starts `offset_ms` after the current step.
-    fn hold(&mut self, envelope: &Envelope, offset_ms: u64) {
+    fn hold(&mut self, envelope: &InFlightMessage, offset_ms: u64) {
         let lane = envelope.lane;
         let message = match envelope.message.body {
             Body::Offsets(_) => Some(MessageKind::OffsetForLeaderEpoch),
@@ -160,7 +160,7 @@ impl Timeline {
             _ => lane.kind().name().parse().ok(),
         };
 
-        let delivery = Some(Step::Deliver(lane));
+        let delivery = Some(ClusterStep::Deliver(lane));
         if message.is_some() {
             let fault = self.add(FaultKind::Hold, Some(lane.client), delivery);
             fault.message = message;
@@ -172,52 +172,52 @@ impl Timeline {
     }
 
     /// Adds the fault, write or wait that stands for a step, and advances the time.
-    fn take(&mut self, model: &Cluster, step: Step) {
+    fn take(&mut self, model: &ClusterModel, step: ClusterStep) {
         use FaultKind::*;
         self.end(|awaited| awaited == step);
 
         let node = step.node();
         let id = |broker| i32::from(number(broker));
-        let start = node.map(Step::Start);
+        let start = node.map(ClusterStep::Start);
         match step {
-            Step::Produce(..) => {
+            ClusterStep::Produce(..) => {
                 // The producer must know the leader before it writes.
                 self.add(MetadataRefresh, node, None);
                 self.write_times_ms.push(self.now_ms + 1);
             }
-            Step::Fence(broker) | Step::Expire(broker) => {
+            ClusterStep::Fence(broker) | ClusterStep::Expire(broker) => {
                 _ = self.add(SessionExpiry, Some(broker), None)
             }
-            Step::Crash(_) => _ = self.add(Crash, node, start),
-            Step::LoseDisk(_) => _ = self.add(DiskLoss, node, start),
-            Step::ShutDown(_) => _ = self.add(Shutdown, node, start),
-            Step::LagTimeout { follower, .. } => {
+            ClusterStep::Crash(_) => _ = self.add(Crash, node, start),
+            ClusterStep::LoseDisk(_) => _ = self.add(DiskLoss, node, start),
+            ClusterStep::ShutDown(_) => _ = self.add(Shutdown, node, start),
+            ClusterStep::LagTimeout { follower, .. } => {
                 self.add(LagTimeout, node, None).follower = Some(id(follower))
             }
-            Step::Elect(leader) => self.add(Election, None, None).leader = Some(id(leader)),
-            Step::Reassign(target) => {
+            ClusterStep::Elect(leader) => self.add(Election, None, None).leader = Some(id(leader)),
+            ClusterStep::Reassign(target) => {
                 self.add(Reassignment, None, None).replicas =
                     Some(brokers_of(target).into_iter().map(id).collect())
             }
-            Step::Cancel => _ = self.add(CancelReassignment, None, None),
-            Step::MinIsr(value) => {
+            ClusterStep::Cancel => _ = self.add(CancelReassignment, None, None),
+            ClusterStep::MinIsr(value) => {
                 self.add(MinIsrChange, None, None).min_insync_replicas = Some(value.into())
             }
-            Step::Timer(_, BrokerTimer::Heartbeat(_)) => _ = self.add(Heartbeat, node, None),
-            Step::ProposalTimeout(_) => {
+            ClusterStep::Timer(_, BrokerTimer::Heartbeat(_)) => _ = self.add(Heartbeat, node, None),
+            ClusterStep::ProposalTimeout(_) => {
                 let settings = &model.handlers.config.settings;
                 self.now_ms += settings.controller_socket_timeout.as_millis();
             }
             // No fault fires the other timers, so the timeline allows for one fetch wait and one backoff.
-            Step::Timer(..) => self.now_ms += 2 * FETCH_WAIT_MS,
+            ClusterStep::Timer(..) => self.now_ms += 2 * FETCH_WAIT_MS,
             // These steps only end an earlier fault.
-            Step::Deliver(_) | Step::Start(_) => {}
+            ClusterStep::Deliver(_) | ClusterStep::Start(_) => {}
         }
         self.now_ms += TICK_MS;
     }
 
     /// Returns the scenario without faults. No heartbeat or timeout comes before the last step.
-    fn cluster(&self, model: &Cluster) -> String {
+    fn cluster(&self, model: &ClusterModel) -> String {
         let bounds = &model.bounds;
         let heartbeat = self.now_ms + TICK_MS;
         let session = HEARTBEATS_PER_TIMEOUT * heartbeat;
@@ -300,7 +300,7 @@ impl Timeline {
     fn with_faults(
         &self,
         base: &Scenario,
-        model: &Cluster,
+        model: &ClusterModel,
         trace: &Trace,
         property: &str,
     ) -> ScenarioFile {
@@ -330,12 +330,12 @@ impl Timeline {
     /// Runs the scenario. Returns it, with an expectation for each violation, if it shows that of `trace`.
     fn confirmed(
         &self,
-        model: &Cluster,
+        model: &ClusterModel,
         trace: &Trace,
     ) -> Result<Option<ScenarioFile>, Box<dyn Error + Send + Sync>> {
         // A timed run reports an allowed loss under the name of the guarantee.
         let property = match trace.violated.name.as_str() {
-            NOTHING_IS_LOST => Property::AcknowledgedIsKept.name(),
+            NOTHING_IS_LOST => Property::CommittedIsKept.name(),
             name => name,
         };
 

@@ -1,6 +1,6 @@
 //! The steps that the search chooses from, and the lanes that messages travel in.
 //!
-//! The nodes send on numbered *links*. The model splits a link into [`Channel`]s, and each channel into two
+//! The nodes send on numbered *links*. The model splits a link into [`RequestChannel`]s, and each channel into two
 //! [`Lane`]s: requests and responses. Messages in one lane keep their order, but can overtake those in another.
 //!
 //! A link's number encodes its ends. With at most 4 brokers, links 0 to 3 lead from each broker to the controller.
@@ -13,14 +13,14 @@ use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::broker::BrokerTimer;
 use isrlab_protocol::node::{Body, ConnectionId, Generation};
 
-use super::bounds::{BROKERS_MAX, Fault, LaneKind};
+use super::bounds::{BROKERS_MAX, BoundedFault, LaneKind};
 
 /// The links to the controller come first, then those between brokers, then one for each record.
 pub(crate) const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;
 
 /// The requests that share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Channel {
+pub(crate) enum RequestChannel {
     /// Each timeout opens a new connection, so a repeated request can overtake the first.
     AlterPartition(Generation),
     Metadata,
@@ -32,7 +32,7 @@ pub(crate) enum Channel {
 
 /// The way that a message travels on a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Direction {
+pub(crate) enum LinkDirection {
     Request,
     Response,
 }
@@ -40,7 +40,7 @@ pub(crate) enum Direction {
 /// One direction of a connection. Its messages arrive in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Lane {
-    pub(crate) channel: Channel,
+    pub(crate) channel: RequestChannel,
     /// The broker that sends the channel's requests.
     pub(crate) client: BrokerIndex,
     pub(crate) is_request: bool,
@@ -50,15 +50,15 @@ impl Lane {
     /// Returns the lane of a follower's requests to its leader.
     pub(crate) fn fetch(follower: BrokerIndex, leader: BrokerIndex) -> Self {
         Lane {
-            channel: Channel::Fetch(leader),
+            channel: RequestChannel::Fetch(leader),
             client: follower,
             is_request: true,
         }
     }
 
     /// Returns the lane of a message on a link below [`FIRST_PRODUCER_LINK`].
-    pub(crate) fn of(link: ConnectionId, direction: Direction, body: &Body) -> Self {
-        let is_request = direction == Direction::Request;
+    pub(crate) fn of(link: ConnectionId, direction: LinkDirection, body: &Body) -> Self {
+        let is_request = direction == LinkDirection::Request;
         let broker = BrokerIndex((link.index() % BROKERS_MAX) as u16);
         let is_between_brokers = link.index() >= BROKERS_MAX;
         if is_between_brokers {
@@ -71,10 +71,10 @@ impl Lane {
         let channel = match body {
             Body::AlterPartition { connection, .. }
             | Body::AlterPartitionResponse { connection, .. } => {
-                Channel::AlterPartition(*connection)
+                RequestChannel::AlterPartition(*connection)
             }
-            Body::FetchMetadata(_) | Body::MetadataUpdate(_) => Channel::Metadata,
-            _ => Channel::Session,
+            Body::FetchMetadata(_) | Body::MetadataUpdate(_) => RequestChannel::Metadata,
+            _ => RequestChannel::Session,
         };
         Lane {
             channel,
@@ -96,7 +96,7 @@ impl Lane {
     /// Returns the node that handles the channel's requests. `None` is the controller.
     pub(crate) fn server(self) -> Option<BrokerIndex> {
         match self.channel {
-            Channel::Fetch(leader) => Some(leader),
+            RequestChannel::Fetch(leader) => Some(leader),
             _ => None,
         }
     }
@@ -118,13 +118,13 @@ impl Lane {
 
     pub(crate) fn kind(self) -> LaneKind {
         match self.channel {
-            Channel::AlterPartition(_) if self.is_request => LaneKind::AlterPartition,
-            Channel::AlterPartition(_) => LaneKind::AlterPartitionResponse,
-            Channel::Metadata if self.is_request => LaneKind::MetadataFetch,
-            Channel::Metadata => LaneKind::Metadata,
-            Channel::Fetch(_) if self.is_request => LaneKind::Fetch,
-            Channel::Fetch(_) => LaneKind::FetchResponse,
-            Channel::Session => LaneKind::Heartbeat,
+            RequestChannel::AlterPartition(_) if self.is_request => LaneKind::AlterPartition,
+            RequestChannel::AlterPartition(_) => LaneKind::AlterPartitionResponse,
+            RequestChannel::Metadata if self.is_request => LaneKind::MetadataFetch,
+            RequestChannel::Metadata => LaneKind::Metadata,
+            RequestChannel::Fetch(_) if self.is_request => LaneKind::Fetch,
+            RequestChannel::Fetch(_) => LaneKind::FetchResponse,
+            RequestChannel::Session => LaneKind::Heartbeat,
         }
     }
 }
@@ -152,7 +152,7 @@ pub(crate) fn number(broker: BrokerIndex) -> u16 {
     strum::IntoStaticStr,
 )]
 #[strum(serialize_all = "kebab-case")]
-pub(crate) enum Step {
+pub(crate) enum ClusterStep {
     /// A producer sends the record with this index.
     Produce(BrokerIndex, u8),
     /// The session of a running process expires.
@@ -188,19 +188,19 @@ pub(crate) enum Step {
     Start(BrokerIndex),
 }
 
-impl Step {
+impl ClusterStep {
     /// Returns the kind of fault whose budget the step uses. `None` if the step is no fault.
-    pub(crate) fn fault(self) -> Option<Fault> {
+    pub(crate) fn fault(self) -> Option<BoundedFault> {
         Some(match self {
-            Step::Fence(_) => Fault::Fencing,
-            Step::Crash(_) => Fault::Crash,
-            Step::LoseDisk(_) => Fault::DiskLoss,
-            Step::ShutDown(_) => Fault::Shutdown,
-            Step::LagTimeout { .. } => Fault::LagTimeout,
-            Step::ProposalTimeout(_) => Fault::ProposalTimeout,
-            Step::Elect(_) => Fault::Election,
-            Step::Reassign(_) | Step::Cancel => Fault::Reassignment,
-            Step::MinIsr(_) => Fault::MinIsrChange,
+            ClusterStep::Fence(_) => BoundedFault::Fencing,
+            ClusterStep::Crash(_) => BoundedFault::Crash,
+            ClusterStep::LoseDisk(_) => BoundedFault::DiskLoss,
+            ClusterStep::ShutDown(_) => BoundedFault::Shutdown,
+            ClusterStep::LagTimeout { .. } => BoundedFault::LagTimeout,
+            ClusterStep::ProposalTimeout(_) => BoundedFault::ProposalTimeout,
+            ClusterStep::Elect(_) => BoundedFault::Election,
+            ClusterStep::Reassign(_) | ClusterStep::Cancel => BoundedFault::Reassignment,
+            ClusterStep::MinIsr(_) => BoundedFault::MinIsrChange,
             _ => return None,
         })
     }
@@ -208,39 +208,41 @@ impl Step {
     /// Returns the node that handles the step. `None` is the controller.
     pub(crate) fn node(self) -> Option<BrokerIndex> {
         match self {
-            Step::Produce(id, _)
-            | Step::Crash(id)
-            | Step::LoseDisk(id)
-            | Step::ShutDown(id)
-            | Step::LagTimeout { leader: id, .. }
-            | Step::ProposalTimeout(id)
-            | Step::Timer(id, _)
-            | Step::Start(id) => Some(id),
-            Step::Deliver(lane) => lane.receiver(),
+            ClusterStep::Produce(id, _)
+            | ClusterStep::Crash(id)
+            | ClusterStep::LoseDisk(id)
+            | ClusterStep::ShutDown(id)
+            | ClusterStep::LagTimeout { leader: id, .. }
+            | ClusterStep::ProposalTimeout(id)
+            | ClusterStep::Timer(id, _)
+            | ClusterStep::Start(id) => Some(id),
+            ClusterStep::Deliver(lane) => lane.receiver(),
             _ => None,
         }
     }
 }
 
 /// Writes the step's name in `--steps`, such as `fence-2`.
-impl fmt::Display for Step {
+impl fmt::Display for ClusterStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, brokers): (&str, _) = match *self {
-            Step::Deliver(lane) => (
+            ClusterStep::Deliver(lane) => (
                 lane.kind().name(),
                 lane.ends().into_iter().flatten().collect(),
             ),
-            Step::Timer(id, BrokerTimer::FetchExpires(link, _)) => {
+            ClusterStep::Timer(id, BrokerTimer::FetchExpires(link, _)) => {
                 ("respond", vec![id, follower_of(link)])
             }
-            Step::Timer(id, BrokerTimer::Heartbeat(_)) => ("heartbeat", vec![id]),
-            Step::Timer(id, BrokerTimer::Register) => ("register", vec![id]),
-            Step::Timer(id, BrokerTimer::AlterPartition) => ("propose", vec![id]),
-            Step::Timer(id, _) => ("retry", vec![id]),
-            Step::Fence(id) | Step::Expire(id) | Step::Elect(id) => (self.into(), vec![id]),
-            Step::LagTimeout { leader, follower } => (self.into(), vec![leader, follower]),
-            Step::Reassign(target) => (self.into(), brokers_of(target)),
-            Step::MinIsr(value) => return write!(f, "min-isr-{value}"),
+            ClusterStep::Timer(id, BrokerTimer::Heartbeat(_)) => ("heartbeat", vec![id]),
+            ClusterStep::Timer(id, BrokerTimer::Register) => ("register", vec![id]),
+            ClusterStep::Timer(id, BrokerTimer::AlterPartition) => ("propose", vec![id]),
+            ClusterStep::Timer(id, _) => ("retry", vec![id]),
+            ClusterStep::Fence(id) | ClusterStep::Expire(id) | ClusterStep::Elect(id) => {
+                (self.into(), vec![id])
+            }
+            ClusterStep::LagTimeout { leader, follower } => (self.into(), vec![leader, follower]),
+            ClusterStep::Reassign(target) => (self.into(), brokers_of(target)),
+            ClusterStep::MinIsr(value) => return write!(f, "min-isr-{value}"),
             _ => (self.into(), self.node().into_iter().collect::<Vec<_>>()),
         };
 
@@ -250,8 +252,8 @@ impl fmt::Display for Step {
         }
 
         // A repeated proposal has its own lane, which needs its own name.
-        if let Step::Deliver(lane) = self
-            && let Channel::AlterPartition(Generation(timeouts @ 1..)) = lane.channel
+        if let ClusterStep::Deliver(lane) = self
+            && let RequestChannel::AlterPartition(Generation(timeouts @ 1..)) = lane.channel
         {
             write!(f, "-after-timeout-{timeouts}")?;
         }

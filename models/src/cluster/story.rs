@@ -11,10 +11,10 @@ use isrlab_protocol::node::Body;
 use isrlab_protocol::node::broker::BrokerTimer;
 use itertools::Itertools;
 
-use super::effects::Effect;
-use super::nodes::{Input, REPLICA};
-use super::step::{Step, brokers_of, follower_of, number};
-use super::world::{Envelope, Moment, State};
+use super::effects::HandlerEffect;
+use super::nodes::{HandlerInput, REPLICA};
+use super::step::{ClusterStep, brokers_of, follower_of, number};
+use super::world::{InFlightMessage, Moment, State};
 
 /// The outcome of the race in the broker's `metadata.rs` in which it applies only the last of several changes.
 const MERGES_UPDATES: usize = 0;
@@ -64,7 +64,7 @@ fn unless_empty(name: &str, ids: &[BrokerIndex]) -> String {
 }
 
 /// Names a message, as in "the fetch from broker 2 to broker 1".
-pub(crate) fn message(envelope: &Envelope) -> String {
+pub(crate) fn message(envelope: &InFlightMessage) -> String {
     let kind = match envelope.message.body {
         Body::Fetch(_) => "fetch",
         Body::FetchResponse(_) => "fetch response",
@@ -96,7 +96,7 @@ pub(crate) fn log(state: &State, id: BrokerIndex) -> Vec<u32> {
 }
 
 /// Describes a step and its consequences, separated by semicolons.
-pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
+pub(crate) fn label(from: &State, step: ClusterStep, moments: &[Moment]) -> String {
     let mut clauses = vec![cause(from, step)];
     let mut before = from;
     for moment in moments {
@@ -137,51 +137,55 @@ pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
 }
 
 /// Describes the step itself, without its consequences.
-fn cause(from: &State, step: Step) -> String {
+fn cause(from: &State, step: ClusterStep) -> String {
     let node = step.node().map(broker).unwrap_or_default();
 
     match step {
-        Step::Produce(_, record) => format!("a producer sends record {}", record + 1),
-        Step::Fence(id) => format!("the session of {} expires while it runs", broker(id)),
-        Step::Expire(id) => format!("the old session of {} expires", broker(id)),
-        Step::Crash(_) => format!("{node} crashes"),
-        Step::LoseDisk(_) => format!("{node} crashes and loses its disk"),
-        Step::ShutDown(_) => format!("{node} begins a controlled shutdown"),
-        Step::Start(_) => format!("{node} starts"),
-        Step::ProposalTimeout(_) => {
+        ClusterStep::Produce(_, record) => format!("a producer sends record {}", record + 1),
+        ClusterStep::Fence(id) => format!("the session of {} expires while it runs", broker(id)),
+        ClusterStep::Expire(id) => format!("the old session of {} expires", broker(id)),
+        ClusterStep::Crash(_) => format!("{node} crashes"),
+        ClusterStep::LoseDisk(_) => format!("{node} crashes and loses its disk"),
+        ClusterStep::ShutDown(_) => format!("{node} begins a controlled shutdown"),
+        ClusterStep::Start(_) => format!("{node} starts"),
+        ClusterStep::ProposalTimeout(_) => {
             format!("{node} gets no response to its ISR proposal in time, and sends it again")
         }
-        Step::LagTimeout { follower, .. } => {
+        ClusterStep::LagTimeout { follower, .. } => {
             format!(
                 "{node} finds that {} has been behind for replica.lag.time.max.ms",
                 broker(follower)
             )
         }
-        Step::Elect(id) => format!("an operator moves the leadership to {}", broker(id)),
-        Step::Reassign(target) => format!("an operator reassigns the partition to {}", set(target)),
-        Step::Cancel => "an operator cancels the reassignment".to_owned(),
-        Step::MinIsr(value) => format!("an operator sets min.insync.replicas to {value}"),
-        Step::Deliver(lane) => {
+        ClusterStep::Elect(id) => format!("an operator moves the leadership to {}", broker(id)),
+        ClusterStep::Reassign(target) => {
+            format!("an operator reassigns the partition to {}", set(target))
+        }
+        ClusterStep::Cancel => "an operator cancels the reassignment".to_owned(),
+        ClusterStep::MinIsr(value) => format!("an operator sets min.insync.replicas to {value}"),
+        ClusterStep::Deliver(lane) => {
             from.delayed()
                 .filter(|envelope| envelope.lane == lane)
                 .map(message)
                 .join("")
                 + " arrives"
         }
-        Step::Timer(_, BrokerTimer::FetchExpires(link, _)) => format!(
+        ClusterStep::Timer(_, BrokerTimer::FetchExpires(link, _)) => format!(
             "{node} responds to the waiting fetch of {}",
             broker(follower_of(link))
         ),
-        Step::Timer(_, BrokerTimer::Heartbeat(_)) => format!("{node} sends a heartbeat"),
-        Step::Timer(_, BrokerTimer::Register) => format!("{node} tries to register again"),
-        Step::Timer(_, BrokerTimer::AlterPartition) => format!("{node} repeats its ISR proposal"),
-        Step::Timer(..) => format!("{node} fetches again after a backoff"),
+        ClusterStep::Timer(_, BrokerTimer::Heartbeat(_)) => format!("{node} sends a heartbeat"),
+        ClusterStep::Timer(_, BrokerTimer::Register) => format!("{node} tries to register again"),
+        ClusterStep::Timer(_, BrokerTimer::AlterPartition) => {
+            format!("{node} repeats its ISR proposal")
+        }
+        ClusterStep::Timer(..) => format!("{node} fetches again after a backoff"),
     }
 }
 
 /// Says which `min.insync.replicas` a broker reads, if the input is metadata that sets it.
-fn setting_change(input: &Input) -> Option<String> {
-    if let Input::Message(_, message) = input
+fn setting_change(input: &HandlerInput) -> Option<String> {
+    if let HandlerInput::Message(_, message) = input
         && let Body::MetadataUpdate(update) = &message.body
     {
         let value = update.min_isrs.last()?.value;
@@ -191,8 +195,8 @@ fn setting_change(input: &Input) -> Option<String> {
 }
 
 /// Says how a broker reacts to a message, where its state does not show that. `race` is the chosen outcome.
-fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
-    let Input::Message(_, message) = input else {
+fn reaction(input: &HandlerInput, race: Option<usize>) -> Option<String> {
+    let HandlerInput::Message(_, message) = input else {
         return None;
     };
     Some(match &message.body {
@@ -261,13 +265,17 @@ fn leadership_changes(before: &State, after: &State, id: BrokerIndex) -> Vec<Str
 }
 
 /// Returns a verb phrase for an effect, unless the story omits it or the step already implies it.
-fn effect_verb(effect: &Effect, step: Step) -> Option<String> {
+fn effect_verb(effect: &HandlerEffect, step: ClusterStep) -> Option<String> {
     Some(match effect {
-        Effect::Acknowledged(record) => format!("acknowledges record {}", record + 1),
-        Effect::Stopped(_) if !matches!(step, Step::Crash(_) | Step::LoseDisk(_)) => {
+        HandlerEffect::Acknowledged(record) => format!("acknowledges record {}", record + 1),
+        HandlerEffect::Stopped(_)
+            if !matches!(step, ClusterStep::Crash(_) | ClusterStep::LoseDisk(_)) =>
+        {
             "stops".to_owned()
         }
-        Effect::Halted(_) => "stays down, because its log is longer than the leader's".to_owned(),
+        HandlerEffect::Halted(_) => {
+            "stays down, because its log is longer than the leader's".to_owned()
+        }
         _ => return None,
     })
 }

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use isrlab_protocol::Profile;
 
-use crate::parameter::Values;
+use crate::parameter::ParameterValues;
 
 /// The option that selects the latest Kafka version.
 static LATEST_PROFILE: LazyLock<String> =
@@ -14,7 +14,7 @@ static LATEST_PROFILE: LazyLock<String> =
 
 /// A built-in search, defined by the options that a user would type.
 #[derive(Clone, Copy)]
-pub(crate) struct Search {
+pub(crate) struct SurveySearch {
     pub name: &'static str,
     /// The options that select the profile and its defects.
     version: &'static str,
@@ -22,14 +22,14 @@ pub(crate) struct Search {
     bounds: &'static str,
 }
 
-impl Search {
+impl SurveySearch {
     /// Whether the survey includes this search only with `--all`.
     pub(crate) fn is_large(&self) -> bool {
         matches!(self.name, "stale-fetch-offset-fixed" | "KAFKA-14139-fixed")
     }
 
     /// Returns the search's options, followed by the user's. Later ones win, so the latest version is only the default.
-    pub(crate) fn values(&self, given: &Values) -> Values {
+    pub(crate) fn values(&self, given: &ParameterValues) -> ParameterValues {
         given
             .after(self.version)
             .after(self.bounds)
@@ -43,13 +43,13 @@ impl Search {
 macro_rules! pairs {
     ($($name:literal: $bounds:literal, $with:tt $(=> $without:literal)?;)*) => {
         &[$(
-            Search { name: $name, version: $with, bounds: $bounds },
-            $(Search { name: concat!($name, "-fixed"), version: $without, bounds: $bounds },)?
+            SurveySearch { name: $name, version: $with, bounds: $bounds },
+            $(SurveySearch { name: concat!($name, "-fixed"), version: $without, bounds: $bounds },)?
         )*]
     };
 }
 
-pub(crate) const SEARCHES: &[Search] = pairs! {
+pub(crate) const SEARCHES: &[SurveySearch] = pairs! {
     // Two reassignments also show `stuck-reassignment`.
     "removed-replica-elected": "--fencings 2 --reassignments 2",
         "" => "--fixed removed-replica-elected --fixed stuck-reassignment";

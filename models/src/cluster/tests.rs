@@ -24,12 +24,18 @@ struct Observation {
     action: Action,
 }
 
-fn model(profile: Profile, options: &'static str) -> Cluster {
-    Cluster::new(Bounds::new(profile, &Values::new(CHECK.parameters).after(options)).unwrap())
+fn model(profile: Profile, options: &'static str) -> ClusterModel {
+    ClusterModel::new(
+        Bounds::new(
+            profile,
+            &ParameterValues::new(CHECK.parameters).after(options),
+        )
+        .unwrap(),
+    )
 }
 
 /// Returns the actions, grouped by step.
-fn actions(model: &Cluster, state: &State) -> Vec<Vec<Observation>> {
+fn actions(model: &ClusterModel, state: &State) -> Vec<Vec<Observation>> {
     let mut actions: Vec<Observation> = Vec::new();
     model.for_each_action(state, |action| {
         actions.push(Observation {
@@ -53,7 +59,7 @@ fn state_after(steps: &[Vec<Observation>], text: &str) -> State {
 }
 
 /// Returns an action, and all of its result that a property or a story can read.
-fn observed(model: &Cluster, Action { step, next, .. }: &Action) -> String {
+fn observed(model: &ClusterModel, Action { step, next, .. }: &Action) -> String {
     let replicas = next.nodes.iter().map(|(_, broker)| {
         let replica = broker.replica(nodes::REPLICA);
         // The stored times of a follower leave out the fetches that skipped the partition.
@@ -62,7 +68,7 @@ fn observed(model: &Cluster, Action { step, next, .. }: &Action) -> String {
             let current = broker.follower(nodes::REPLICA, slot, &model.handlers.config);
             state.set_follower(slot, current);
         }
-        (state, replica.term(), replica.partition_epoch())
+        (state, replica.stint(), replica.partition_epoch())
     });
     let replicas = replicas.collect_vec();
 
@@ -159,7 +165,7 @@ fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
         Profile::LATEST.clone(),
         "--defect no-high-watermark-check --min-isr 1 --lag-timeouts 1 --records 2 --delays 2",
     );
-    let verdicts = |model: &Cluster| {
+    let verdicts = |model: &ClusterModel| {
         let report = isrlab_checker::check(model, &Default::default(), &mut |_| ());
         ["high-watermark-within-isr", "node-checks"]
             .map(|name| report.property(name).map(|result| result.verdict))
@@ -172,7 +178,7 @@ fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
     model
         .guarantees
         .retain(|guarantee| guarantee.info.name != Property::HighWatermarkWithinIsr.name());
-    let model = Cluster::checking(model.guarantees, model.bounds);
+    let model = ClusterModel::checking(model.guarantees, model.bounds);
     assert_eq!(verdicts(&model), [None, Some(Verdict::Violated)]);
 }
 
@@ -185,7 +191,7 @@ fn a_defect_that_cannot_be_searched_is_refused() {
         assert!(
             Bounds::new(
                 Profile::LATEST.clone(),
-                &Values::new(CHECK.parameters).after(options)
+                &ParameterValues::new(CHECK.parameters).after(options)
             )
             .is_err()
         );
@@ -196,7 +202,7 @@ fn a_defect_that_cannot_be_searched_is_refused() {
 fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
     let with_quorum = model(Profile::LATEST.clone(), "--fencings 1").guarantees;
     let bounds = model("kafka-3.5".parse().unwrap(), "--fencings 1").bounds;
-    let model = Cluster::checking(with_quorum, bounds);
+    let model = ClusterModel::checking(with_quorum, bounds);
     let report = isrlab_checker::check(&model, &Default::default(), &mut |_| ());
     assert_eq!(
         report.property("recovery-quorum").unwrap().verdict,

@@ -1,6 +1,6 @@
 //! The state of the cluster, and the network that carries one step's messages.
 //!
-//! [`Run::take`] passes a step to its node. It then delivers or delays each message that follows, until none is due.
+//! [`StepInProgress::take`] passes a step to its node. It then delivers or delays each message that follows, until none is due.
 //! A delayed message blocks its [`Lane`], which is one direction of a connection, until a later step delivers it.
 //!
 //! One step can run many handlers. The guarantees are checked at the *moment* after each of them, because a later
@@ -14,13 +14,13 @@ use isrlab_protocol::properties::partition::PartitionView;
 use isrlab_protocol::properties::{Property, PropertySet};
 use smallvec::SmallVec;
 
-use super::bounds::{Bounds, Budget, LaneKind};
+use super::bounds::{Bounds, FaultBudget, LaneKind};
 use super::choices::Choices;
-use super::effects::Effect;
-use super::ledger::{Ledger, Record};
-use super::nodes::{Handlers, Input, Nodes, REPLICA, message};
+use super::effects::HandlerEffect;
+use super::ledger::{Ledger, LedgerRecord};
+use super::nodes::{HandlerInput, Handlers, Nodes, REPLICA, message};
 use super::shared::Shared;
-use super::step::{Channel, Lane, Step};
+use super::step::{ClusterStep, Lane, RequestChannel};
 use crate::bit_set::{all_below, indexes};
 
 /// Two nodes can exchange messages forever. After this many in one step, the others count as delayed
@@ -29,9 +29,9 @@ const DELIVERIES_PER_STEP: usize = 100;
 
 /// A message in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Envelope {
+pub(crate) struct InFlightMessage {
     pub lane: Lane,
-    /// The message waits for a [`Step::Deliver`].
+    /// The message waits for a [`ClusterStep::Deliver`].
     pub is_delayed: bool,
     pub message: Shared<Message>,
 }
@@ -41,9 +41,9 @@ pub(crate) struct Envelope {
 pub(crate) struct State {
     pub(crate) nodes: Nodes,
     /// The messages, sorted by lane and then in the order of sending.
-    pub(crate) in_flight: Vec<Envelope>,
+    pub(crate) in_flight: Vec<InFlightMessage>,
     pub(crate) ledger: Ledger,
-    pub(crate) budget: Budget,
+    pub(crate) budget: FaultBudget,
     /// The brokers that have stopped themselves, and stay down (KAFKA-3410).
     pub(crate) halted: ReplicaSet,
     /// A bit for each guarantee that was violated at some moment of the last step.
@@ -62,16 +62,16 @@ pub(crate) struct Guarantee {
     pub applies: bool,
     /// Whether a state tests the guarantee.
     pub premise: fn(&Bounds, &State) -> bool,
-    pub violation: Violation,
+    pub violation: ViolationSignal,
 }
 
 /// The way in which the search detects that a guarantee is violated.
 #[derive(Clone, Copy)]
-pub(crate) enum Violation {
+pub(crate) enum ViolationSignal {
     /// This condition is true after some handler.
     Moment(fn(&State, &PartitionView<'_>) -> bool),
     /// A committed record that matches this filter is lost after some handler.
-    Loss(fn(&Record) -> bool),
+    Loss(fn(&LedgerRecord) -> bool),
     /// A node's own check of this property fails.
     Reported(Property),
     /// A node's own check fails, and no earlier guarantee names its property.
@@ -83,7 +83,7 @@ pub(crate) enum Violation {
 impl State {
     /// Notes the records that are committed now, and the guarantees that this moment violates.
     ///
-    /// `momentary_bits` has a bit for each [`Violation::Moment`]. The others only matter after a loss.
+    /// `momentary_bits` has a bit for each [`ViolationSignal::Moment`]. The others only matter after a loss.
     pub(crate) fn check(&mut self, guarantees: &[Guarantee], momentary_bits: u32) {
         let view = self.nodes.view();
         self.ledger.note_commits(&view);
@@ -102,8 +102,8 @@ impl State {
 
         for bit in indexes(selected) {
             let is_violated = match guarantees[bit].violation {
-                Violation::Moment(condition) => condition(self, &view),
-                Violation::Loss(covers) => lost.clone().any(covers),
+                ViolationSignal::Moment(condition) => condition(self, &view),
+                ViolationSignal::Loss(covers) => lost.clone().any(covers),
                 _ => continue,
             };
             self.violated |= u32::from(is_violated) << bit;
@@ -116,7 +116,7 @@ impl State {
         (self.violated >> guarantee) & 1 == 1
     }
 
-    pub(crate) fn delayed(&self) -> impl Iterator<Item = &Envelope> {
+    pub(crate) fn delayed(&self) -> impl Iterator<Item = &InFlightMessage> {
         self.in_flight.iter().filter(|envelope| envelope.is_delayed)
     }
 
@@ -165,16 +165,16 @@ impl State {
 pub(crate) enum Moment {
     /// A handler has run, with this state as the result. `race` is the index of its outcome, if it had several.
     Handled {
-        input: Input,
+        input: HandlerInput,
         race: Option<usize>,
-        effects: Vec<Effect>,
+        effects: Vec<HandlerEffect>,
         state: Box<State>,
     },
-    Delayed(Envelope),
+    Delayed(InFlightMessage),
 }
 
 /// How much a step computes. Each variant includes the earlier ones.
-pub(crate) enum Detail<'a> {
+pub(crate) enum StepDetail<'a> {
     /// The nodes and their messages, which alone decide whether a state recovers.
     Nodes,
     /// Calls [`State::check`] after each handler.
@@ -184,10 +184,10 @@ pub(crate) enum Detail<'a> {
 }
 
 /// One step while it is being taken.
-pub(crate) struct Run<'a> {
+pub(crate) struct StepInProgress<'a> {
     pub handlers: &'a Handlers,
     pub guarantees: &'a [Guarantee],
-    /// A bit for each guarantee with a [`Violation::Moment`].
+    /// A bit for each guarantee with a [`ViolationSignal::Moment`].
     pub momentary_bits: u32,
     /// The kinds of message that may be delayed.
     pub late: &'a [LaneKind],
@@ -195,15 +195,15 @@ pub(crate) struct Run<'a> {
     /// The properties that the nodes have checked in this step.
     pub checked: PropertySet,
     pub choices: &'a mut Choices,
-    pub detail: Detail<'a>,
+    pub detail: StepDetail<'a>,
     /// The inputs that cannot be delayed, oldest first.
-    pub urgent: SmallVec<[Input; 4]>,
+    pub urgent: SmallVec<[HandlerInput; 4]>,
 }
 
-impl Run<'_> {
+impl StepInProgress<'_> {
     /// Takes a step, and delivers or delays each message that follows. Returns `None` if a node
     /// refuses the step, and otherwise the next state and the properties that the nodes have checked.
-    pub(crate) fn take(mut self, step: Step) -> Option<(State, PropertySet)> {
+    pub(crate) fn take(mut self, step: ClusterStep) -> Option<(State, PropertySet)> {
         let state = &mut self.state;
         state.violated = 0;
         state.ledger.before_step(step, &state.nodes);
@@ -212,18 +212,18 @@ impl Run<'_> {
         }
 
         match step {
-            Step::Deliver(lane) => {
+            ClusterStep::Deliver(lane) => {
                 let first_in_lane = self
                     .state
                     .in_flight
                     .partition_point(|envelope| envelope.lane < lane);
                 self.deliver(first_in_lane)?;
             }
-            _ => self.handle(Input::Step(step))?,
+            _ => self.handle(HandlerInput::Step(step))?,
         }
 
         // A record that is not in the ledger now was refused by the leader.
-        if let Step::Produce(_, record) = step
+        if let ClusterStep::Produce(_, record) = step
             && usize::from(record) >= self.state.ledger.records.len()
         {
             return None;
@@ -277,18 +277,18 @@ impl Run<'_> {
     fn delay(&mut self, index: usize) {
         let envelope = &mut self.state.in_flight[index];
         envelope.is_delayed = true;
-        if let Detail::Moments(moments) = &mut self.detail {
+        if let StepDetail::Moments(moments) = &mut self.detail {
             moments.push(Moment::Delayed(envelope.clone()));
         }
     }
 
     fn deliver(&mut self, index: usize) -> Option<()> {
-        let Envelope { lane, message, .. } = self.state.in_flight.remove(index);
-        self.handle(Input::Message(lane, message))
+        let InFlightMessage { lane, message, .. } = self.state.in_flight.remove(index);
+        self.handle(HandlerInput::Message(lane, message))
     }
 
     /// Runs one handler, and applies one of its outcomes. Returns `None` if the node refuses the input.
-    fn handle(&mut self, input: Input) -> Option<()> {
+    fn handle(&mut self, input: HandlerInput) -> Option<()> {
         let outcomes = self.handlers.call(&self.state.nodes, &input);
         let race = if outcomes.len() > 1 {
             Some(self.choices.choose(outcomes.len()))
@@ -303,10 +303,10 @@ impl Run<'_> {
             self.apply(effect);
         }
 
-        if !matches!(self.detail, Detail::Nodes) {
+        if !matches!(self.detail, StepDetail::Nodes) {
             self.state.check(self.guarantees, self.momentary_bits);
         }
-        if let Detail::Moments(moments) = &mut self.detail {
+        if let StepDetail::Moments(moments) = &mut self.detail {
             moments.push(Moment::Handled {
                 input,
                 race,
@@ -317,18 +317,18 @@ impl Run<'_> {
         Some(())
     }
 
-    fn apply(&mut self, effect: &Effect) {
+    fn apply(&mut self, effect: &HandlerEffect) {
         match *effect {
-            Effect::Send(lane, ref message) => self.send(lane, message.clone()),
-            Effect::Appended(id, min_isr) => self.state.ledger.append(id, min_isr),
-            Effect::Acknowledged(record) => {
+            HandlerEffect::Send(lane, ref message) => self.send(lane, message.clone()),
+            HandlerEffect::Appended(id, min_isr) => self.state.ledger.append(id, min_isr),
+            HandlerEffect::Acknowledged(record) => {
                 self.state.ledger.records[record].is_acknowledged = true
             }
-            Effect::Stopped(id) => self.close_connections(id),
-            Effect::Halted(id) => self.state.halted.insert(id.index()),
-            Effect::WroteZooKeeper => self.urgent.push(Input::Watch),
-            Effect::Held(properties) => self.checked = self.checked.union(properties),
-            Effect::Violated(property) => {
+            HandlerEffect::Stopped(id) => self.close_connections(id),
+            HandlerEffect::Halted(id) => self.state.halted.insert(id.index()),
+            HandlerEffect::WroteZooKeeper => self.urgent.push(HandlerInput::Watch),
+            HandlerEffect::Held(properties) => self.checked = self.checked.union(properties),
+            HandlerEffect::Violated(property) => {
                 self.checked.insert(property);
                 self.state.violated |= bit_of_node_check(self.guarantees, property);
             }
@@ -345,8 +345,8 @@ impl Run<'_> {
         let is_refused = lane
             .server()
             .is_some_and(|id| !nodes.brokers[id.index()].is_serving());
-        if lane.channel == Channel::Session || is_refused {
-            return self.urgent.push(Input::Message(lane, message));
+        if lane.channel == RequestChannel::Session || is_refused {
+            return self.urgent.push(HandlerInput::Message(lane, message));
         }
 
         let at = in_flight.partition_point(|envelope| envelope.lane <= lane);
@@ -355,12 +355,12 @@ impl Run<'_> {
             .filter(|envelope| envelope.lane == lane)
         {
             // The controller keeps only the latest metadata fetch of a broker.
-            Some(last) if lane.channel == Channel::Metadata && lane.is_request => {
+            Some(last) if lane.channel == RequestChannel::Metadata && lane.is_request => {
                 last.message = message
             }
             _ => in_flight.insert(
                 at,
-                Envelope {
+                InFlightMessage {
                     lane,
                     is_delayed: false,
                     message,
@@ -371,8 +371,9 @@ impl Run<'_> {
 
     /// Drops the messages of a process that has ended. Its ISR proposal can still arrive.
     fn close_connections(&mut self, id: BrokerIndex) {
-        self.state.in_flight.retain(|Envelope { lane, .. }| {
-            let is_proposal = matches!(lane.channel, Channel::AlterPartition(_)) && lane.is_request;
+        self.state.in_flight.retain(|InFlightMessage { lane, .. }| {
+            let is_proposal =
+                matches!(lane.channel, RequestChannel::AlterPartition(_)) && lane.is_request;
             is_proposal || !lane.ends().contains(&Some(id))
         });
 
@@ -387,7 +388,7 @@ impl Run<'_> {
                 },
             ];
             self.urgent
-                .extend(lanes.map(|lane| Input::Message(lane, closed.clone())));
+                .extend(lanes.map(|lane| HandlerInput::Message(lane, closed.clone())));
         }
     }
 }
@@ -395,8 +396,8 @@ impl Run<'_> {
 /// Returns the bit of the guarantee that stands for a node's check of a property.
 pub(super) fn bit_of_node_check(all: &[Guarantee], property: Property) -> u32 {
     let index = all.iter().position(|guarantee| match guarantee.violation {
-        Violation::Reported(named) => named == property,
-        Violation::OtherReported => true,
+        ViolationSignal::Reported(named) => named == property,
+        ViolationSignal::OtherReported => true,
         _ => false,
     });
     1 << index.expect("every model has node-checks")

@@ -1,6 +1,6 @@
 //! The types in which [`properties`](super::properties) are written.
 //!
-//! A [`Counter`] turns each [`Step`] of a run into a [`Measurement`]. That has an [`Update`] of the value, and
+//! A [`Counter`] turns each [`CounterInput`] of a run into a [`Measurement`]. That has an [`Update`] of the value, and
 //! says whether the property's *premise* is true. If it is, the new value must be within the [`Limit`].
 //!
 //! Broker 1 is the leader. The built-in properties are about its first follower, broker 2.
@@ -8,9 +8,9 @@
 use isrlab_checker::PropertyInfo;
 use isrlab_protocol::Offset;
 
-use super::setting::{Focus, OwnInvariant, Setting};
+use super::setting::{OwnInvariant, PropertyGroup, Setting};
 use super::state::{BROKER_2_INDEX, Follower, State};
-use super::step::{Action, Effect};
+use super::step::{Action, StepEvents};
 
 /// A property: a number that changes along a run, and its limit.
 #[derive(Debug)]
@@ -23,13 +23,13 @@ pub struct Counter {
     /// Whether the property belongs in the results of a setting's rule.
     pub(super) is_promised: fn(&Setting) -> bool,
     /// Only settings with this focus track the records that the property needs.
-    pub(super) focus: Focus,
+    pub(super) focus: PropertyGroup,
     /// Whether a setting has the leader and the follower that the sentence is about.
     pub(super) applies: fn(&Setting) -> bool,
     /// Returns the value at the start of a run.
     pub(super) initial: fn(&Setting) -> u16,
     /// Returns the change in a step, and whether the premise is true. Only then must the new value be within the limit.
-    pub(super) update: fn(&Step<'_>) -> Measurement,
+    pub(super) update: fn(&CounterInput<'_>) -> Measurement,
     pub(super) limit: Limit,
     /// Describes the end of a worst run, as a clause that follows "At 12 s".
     pub(super) explain: fn(&End<'_>) -> String,
@@ -48,7 +48,7 @@ pub(super) const DEFAULTS: Counter = Counter {
     info: PropertyInfo::guarantee("invariant", "the invariant holds", "it applies"),
     is_optional: false,
     is_promised: |_| true,
-    focus: Focus::Membership,
+    focus: PropertyGroup::Membership,
     applies: |_| true,
     initial: |_| 0,
     update: |_| Update::Keep.given(false),
@@ -200,20 +200,20 @@ impl Update {
 }
 
 /// The input of an update. It lacks the counter's value, so a cycle that raises a counter once raises it forever.
-pub(super) struct Step<'a> {
+pub(super) struct CounterInput<'a> {
     pub setting: &'a Setting,
     pub before: &'a State,
     pub action: Action,
-    pub effect: Effect,
+    pub effect: StepEvents,
     pub after: State,
 }
 
-impl<'a> Step<'a> {
+impl<'a> CounterInput<'a> {
     /// Takes an action that is enabled in the state `before`.
     #[inline]
     pub(super) fn take(setting: &'a Setting, before: &'a State, action: Action) -> Self {
         let (effect, after) = super::step::step(setting, before, action);
-        Step {
+        CounterInput {
             setting,
             before,
             action,
@@ -262,7 +262,7 @@ impl<'a> Step<'a> {
 pub(super) struct End<'a> {
     pub setting: &'a Setting,
     pub tick: u32,
-    pub effect: Effect,
+    pub effect: StepEvents,
     pub value: u16,
     /// The offset of the last record below [`State::mark`].
     pub marked_record: Offset,

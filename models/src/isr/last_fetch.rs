@@ -66,7 +66,7 @@ impl LastFetchUse {
                         last_fetch_leader_leo,
                     };
                     let leader = leader_with(follower, high_watermark, is_member);
-                    Results::of(&leader, &settings, next_offset)
+                    Successors::of(&leader, &settings, next_offset)
                 });
                 results.collect_vec()
             };
@@ -100,7 +100,7 @@ fn leader_with(follower: FollowerState, high_watermark: Offset, is_member: bool)
 
 /// The results of a follower's fetch, an append and an ISR check, each applied to a copy of the same leader.
 #[derive(PartialEq)]
-struct Results {
+struct Successors {
     /// The leader after the fetch, after the append, and after the ISR check. `lastFetchTimeMs` and
     /// `lastFetchLeaderLogEndOffset` are cleared, so that a comparison sees only their effects.
     leaders: [Leader; 3],
@@ -108,7 +108,7 @@ struct Results {
     stored_log_end: Offset,
 }
 
-impl Results {
+impl Successors {
     fn of(leader: &Leader, settings: &LeaderSettings<'_>, fetch_offset: Offset) -> Self {
         let mut leaders = [leader.clone(), leader.clone(), leader.clone()];
         let [fetched, appended, checked] = &mut leaders;
@@ -126,7 +126,7 @@ impl Results {
             };
             leader.set_follower(FOLLOWER_SLOT, follower);
         }
-        Results {
+        Successors {
             leaders,
             stored_log_end,
         }

@@ -8,7 +8,7 @@
 //! 3. A [`Counter`] tracks a property along a run. [`exact_bound`] finds its maximum in the graph, or a cycle that
 //!    makes it grow forever.
 //! 4. [`verify`](verify()) confirms these bounds with a search by stateright.
-//! 5. A [`Witness`] of a bound becomes a story, or a [`Schedule`] and then a [`scenario`](scenario()).
+//! 5. A [`Witness`] of a bound becomes a story, or a [`WitnessSchedule`] and then a [`scenario`](scenario()).
 //!
 //! A setting has one or two real followers. *Hidden* followers stand for any number of further ones (`hidden.rs`).
 //! `check/plan.rs` decides which settings are searched, and in which order.
@@ -36,7 +36,7 @@ mod state;
 mod step;
 mod witness;
 
-pub use crate::check::budget::Budget;
+pub use crate::check::budget::SearchBudget;
 pub use bounds::graph::Graph;
 pub use bounds::verify::{Mismatch, verify};
 pub use bounds::{Bound, exact_bound};
@@ -45,10 +45,12 @@ pub use check::selection::settings;
 pub use counter::Counter;
 pub use custom::invariant::OWN;
 pub use observed::ObservedTimes;
-pub use position::Position;
-pub use setting::{Behaviour, Custom, Focus, Setting, Start};
-pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};
-pub use step::{Action, Effect, Invariant, for_each_step, initial_states, is_enabled, step};
+pub use position::RelativeOffset;
+pub use setting::{Behaviour, Custom, InitialStates, PropertyGroup, Setting};
+pub use state::{Expanded, ModelLeader, State, UNKNOWN, compress, expand};
+pub use step::{
+    Action, StepEvents, StepInvariant, for_each_step, initial_states, is_enabled, step,
+};
 pub use witness::Witness;
 pub use witness::scenario::{profile_of, scenario};
-pub use witness::schedule::{Schedule, Snapshot, TimedEvent};
+pub use witness::schedule::{AbsoluteState, TimedEvent, WitnessSchedule};

@@ -16,7 +16,7 @@
 use isrlab_checker::{PropertyInfo, PropertyResults, indexed_properties};
 use stateright::{Model, Property};
 
-use super::counter::{Counter, Limit, Measurement, Step, Update};
+use super::counter::{Counter, CounterInput, Limit, Measurement, Update};
 use super::properties;
 use super::setting::Setting;
 use super::state::State;
@@ -104,7 +104,7 @@ impl Model for IsrModel {
     }
 
     fn next_state(&self, from: &MonitoredState, action: Action) -> Option<MonitoredState> {
-        let step = Step::take(&self.setting, &from.state, action);
+        let step = CounterInput::take(&self.setting, &from.state, action);
         let mut next = MonitoredState {
             state: step.after,
             values: from.values,

@@ -14,17 +14,17 @@ use super::state::{Expanded, State, UNKNOWN, expand_with, offset_at};
 
 /// An offset, relative to those of a [`State`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
+pub struct RelativeOffset {
     /// The distance below the leader's log end offset, in batches.
     pub distance: u8,
     /// The state's offsets from that distance on move back by this many batches, to make room for it.
     pub room: u8,
 }
 
-impl Position {
+impl RelativeOffset {
     /// Returns the position at a distance, without extra room.
     pub(super) fn at(distance: u8) -> Self {
-        Position { distance, room: 0 }
+        RelativeOffset { distance, room: 0 }
     }
 
     /// Describes the position for stateright's Explorer.
@@ -56,10 +56,10 @@ pub(super) fn for_each_between(
     state: &State,
     nearest: u8,
     furthest: u8,
-    mut visit: impl FnMut(Position),
+    mut visit: impl FnMut(RelativeOffset),
 ) {
     for distance in nearest + 1..furthest {
-        visit(Position::at(distance));
+        visit(RelativeOffset::at(distance));
     }
 
     // An open gap can be larger than the state says, so both of its parts can be long.
@@ -77,7 +77,7 @@ pub(super) fn for_each_between(
             for room in 1..=long_gap {
                 // For a smaller distance, less room gives the same state.
                 for distance in further + room - long_gap..=further {
-                    visit(Position { distance, room });
+                    visit(RelativeOffset { distance, room });
                 }
             }
         }
@@ -90,7 +90,7 @@ pub(super) fn for_each_behind(
     setting: &Setting,
     state: &State,
     nearest: u8,
-    mut visit: impl FnMut(Position),
+    mut visit: impl FnMut(RelativeOffset),
 ) {
     let known = state
         .distances()
@@ -102,6 +102,6 @@ pub(super) fn for_each_behind(
     // The log is longer than every constant. The last of these positions stands for all further ones.
     let last = furthest + setting.abstraction().beyond_constants();
     for distance in furthest.max(nearest + 1)..=last {
-        visit(Position::at(distance));
+        visit(RelativeOffset::at(distance));
     }
 }

@@ -22,7 +22,7 @@
 //! - A *tick* is the model's unit of time. The *lag time* is `replica.lag.time.max.ms`.
 //! - A follower *keeps up* if it fetches all new records at least every [`Setting::gap`] ticks.
 //! - Offsets are *distances* below the leader's log end offset: 0 is the log end, and a larger value is further behind.
-//! - The *marked record* is the one that a property watches: see [`Focus`].
+//! - The *marked record* is the one that a property watches: see [`PropertyGroup`].
 //! - *Hidden* followers stand for the rest of a larger cluster. They can hold the high watermark back at any time.
 //! - A violated *guarantee* fails the check, and a *probe* only answers a question. Simulations check a *shared*
 //!   guarantee too, so its name and sentence are in [`Property`].
@@ -31,8 +31,10 @@ use isrlab_checker::PropertyInfo;
 use isrlab_protocol::IsrProfile;
 use isrlab_protocol::properties::{Property, Subject};
 
-use super::counter::{Counter, DEFAULTS, End, Limit, NOT_STARTED, Step, Update, violated_if};
-use super::setting::{Focus, Setting};
+use super::counter::{
+    Counter, CounterInput, DEFAULTS, End, Limit, NOT_STARTED, Update, violated_if,
+};
+use super::setting::{PropertyGroup, Setting};
 use super::state::BROKER_2_INDEX;
 use super::step::Action;
 use crate::property::shared;
@@ -95,7 +97,7 @@ pub const STAYS_IN_ISR: &Counter = &Counter {
 /// The ticket's first promise limits how long an ISR member can lack a committed record.
 pub const G1: &Counter = &Counter {
     info: shared(Property::G1).given("broker 2 is in the ISR"),
-    focus: Focus::Safety,
+    focus: PropertyGroup::Safety,
     applies: |setting| !setting.delays_removals,
     update: |step| {
         // These are distances, so a larger one is further behind.
@@ -143,7 +145,7 @@ fn read_lifetime(setting: &Setting) -> u8 {
 }
 
 /// Counts down the ticks until the follower's last read to the log end is older than the lag time.
-fn until_read_expires(step: &Step<'_>) -> Update {
+fn until_read_expires(step: &CounterInput<'_>) -> Update {
     if step.effect.reached_leo {
         Update::Set(read_lifetime(step.setting))
     } else if step.action == Action::Tick {
@@ -174,7 +176,7 @@ pub const TOLERATES: &Counter = &Counter {
         "a follower at the log end that stops or slows stays in the ISR for at least this long",
         "broker 2 is removed",
     ),
-    focus: Focus::Safety,
+    focus: PropertyGroup::Safety,
     applies: |setting| setting.may_stop() && !setting.restarts && !setting.delays_removals,
     // The follower of an established leader has just fetched at the log end.
     initial: |setting| {
@@ -218,7 +220,7 @@ pub const G1_STRICT: &Counter = &Counter {
         "without an election, ISR members have every record older than replica.lag.time.max.ms",
         "broker 2 is in the ISR",
     ),
-    focus: Focus::RecordAge,
+    focus: PropertyGroup::RecordAge,
     // The state lacks the age of records from before an election.
     applies: Setting::is_established,
     update: |step| {
@@ -274,7 +276,7 @@ const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
     ..*NEW_LEADER
 };
 
-/// Checks each [`Invariant`](super::Invariant). Together with [`EARLIER_COMMITS`], this makes it safe to elect any ISR
+/// Checks each [`StepInvariant`](super::StepInvariant). Together with [`EARLIER_COMMITS`], this makes it safe to elect any ISR
 /// member. Both must also hold if a removal is late: see [`Setting::delays_removals`].
 pub const HAS_COMMITTED: &Counter = &Counter {
     info: PropertyInfo::guarantee(
@@ -282,7 +284,7 @@ pub const HAS_COMMITTED: &Counter = &Counter {
         "ISR members have all records below the high watermark, which never falls",
         "a step was taken",
     ),
-    focus: Focus::Safety,
+    focus: PropertyGroup::Safety,
     update: |step| violated_if(step.effect.violated.is_some()).in_every_step(),
     explain: explain_member_behind,
     harm: Some("have a follower in the ISR that lacks committed records"),
@@ -321,7 +323,7 @@ pub const EARLIER_COMMITS: &Counter = &Counter {
         "after an election, ISR members have the previous leader's commits",
         "broker 2 is in the ISR of a new leader",
     ),
-    focus: Focus::Safety,
+    focus: PropertyGroup::Safety,
     applies: |setting| !setting.is_established() && setting.may_stop(),
     update: |step| violated_if(step.lacks_marked_record() && step.in_isr()).given(step.in_isr()),
     explain: |end| {
@@ -400,9 +402,9 @@ pub const COMMITS_RESUME: &Counter = &Counter {
         "a stopped or slow follower delays a commit for a limited time",
         "the ISR has enough members, and a tick with an append or a waiting record ends",
     ),
-    focus: Focus::RecordAge,
+    focus: PropertyGroup::RecordAge,
     update: |step| {
-        let Step {
+        let CounterInput {
             setting,
             before,
             after,
@@ -460,7 +462,7 @@ pub const COMMITS_RESUME: &Counter = &Counter {
 /// 3. The next ISR check removes all members that still block the record, and so commits it.
 ///
 /// This relies on [`HAS_COMMITTED`]: a member that stays cannot stop blocking a record that it lacks.
-fn blocks_commit(step: &Step<'_>) -> bool {
+fn blocks_commit(step: &CounterInput<'_>) -> bool {
     if step.action == Action::Check {
         // A holder blocks the record until the leader evaluates its high watermark again, which a check need not do.
         step.effect.blocks_mark || step.after.holders != 0

@@ -7,7 +7,7 @@
 //!   up to a limit, such as `replica.lag.max.messages`. Beyond that, the gaps between neighbours are exact
 //!   up to another limit; with 0, only the order is kept. An append shifts all distances and a fetch
 //!   copies one, so steps preserve this. A partial read creates an offset at any
-//!   [`Position`](super::Position).
+//!   [`RelativeOffset`](super::RelativeOffset).
 //! - **Times** become ages in ticks, which saturate above each duration that they are compared with.
 //! - The **start offset of the epoch** is dropped if the rule never reads it, or once every
 //!   follower has reached it.
@@ -33,7 +33,7 @@ use super::observed::ObservedTimes;
 use super::setting::Setting;
 
 /// A leader with up to two followers.
-pub type Leader = PartitionLeader<3>;
+pub type ModelLeader = PartitionLeader<3>;
 
 /// The distance of an unknown offset, which is −1 in Kafka.
 pub const UNKNOWN: u8 = u8::MAX;
@@ -122,7 +122,7 @@ pub struct State {
     /// The start offset of the leader's epoch, as a distance; [`UNKNOWN`] if it no longer matters.
     pub(crate) epoch_start: u8,
     /// The end of the records that a property watches, as a distance; [`UNKNOWN`] if there are none. No rule reads
-    /// it. [`Focus`](super::Focus) says which records these are.
+    /// it. [`PropertyGroup`](super::PropertyGroup) says which records these are.
     pub mark: u8,
     /// The followers that were in the ISR when the timed record was appended, and that have held its commit back ever
     /// since. It has one bit for each slot.
@@ -180,7 +180,7 @@ impl State {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expanded {
     /// The leader, with offsets in records and times in milliseconds.
-    pub leader: Leader,
+    pub leader: ModelLeader,
     /// The log end offset of each follower.
     pub actual_leo: [Offset; 2],
     /// See [`State::mark`]; −1 if there is none.
@@ -264,7 +264,7 @@ pub(super) fn expand_with(
     };
     let isr = ReplicaSet::from_bits(u32::from(state.isr));
     let leader_slot = 0;
-    let mut leader = Leader::restored(
+    let mut leader = ModelLeader::restored(
         followers + 1,
         leader_slot,
         log,

@@ -14,7 +14,7 @@ use isrlab_protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};
 use itertools::{Itertools, iproduct};
 
 use super::LagModel;
-use crate::check::budget::Budget;
+use crate::check::budget::SearchBudget;
 
 /// A formula, or an expression within it.
 type Part = Expression<LagInput>;
@@ -37,7 +37,7 @@ const DISTANCES: [i64; 10] = [
 pub(super) fn untested<M: LagModel>(
     formula: &OwnFormula,
     models: &[M],
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<Vec<String>, StopReason> {
     if formula
         .expression
@@ -132,7 +132,7 @@ fn value(part: &Part, inputs: &LagInputs) -> i64 {
 fn add_inputs<M: LagModel>(
     model: &M,
     searched: &mut Vec<LagInputs>,
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<(), StopReason> {
     // Like stateright, this stores only a fingerprint of each visited state.
     let hasher = RandomState::with_seeds(0, 0, 0, 0);

@@ -22,13 +22,13 @@ pub(crate) use selection::{SET, condition_parameter, rule_parameter};
 pub(crate) use summary::summarize;
 
 use crate::error::CheckError;
-use crate::parameter::Values;
+use crate::parameter::ParameterValues;
 
 /// The name of the condition without faults.
 const NO_FAULT: &str = "no-fault";
 
 /// A kind of fault. A *condition* allows any number of kinds, and is written as `restart+gaps`.
-pub(crate) struct Fault<Constants> {
+pub(crate) struct LagFault<Constants> {
     pub name: &'static str,
     /// The fault's phrase in the summary, such as "after a restart".
     pub when: &'static str,
@@ -59,7 +59,7 @@ pub(crate) trait LagModel: Describe {
     /// Defines the names in the recommended formula.
     const INPUTS: &str;
     /// The kinds of fault that `--condition` accepts.
-    const FAULTS: &[Fault<Self::Constants>];
+    const FAULTS: &[LagFault<Self::Constants>];
 
     /// Returns the name that `--profile` takes.
     fn name_of(profile: Self::Profile) -> &'static str;
@@ -68,7 +68,7 @@ pub(crate) trait LagModel: Describe {
     fn about(profile: Self::Profile) -> String;
 
     /// Returns the bound for the search of a condition, still without its faults. Fails if a number is out of range.
-    fn size(values: &Values, condition: &str) -> Result<Self::Constants, CheckError>;
+    fn size(values: &ParameterValues, condition: &str) -> Result<Self::Constants, CheckError>;
 
     /// Returns the model of a profile. `own` replaces the profile's formula.
     fn build(

@@ -10,9 +10,9 @@ use isrlab_protocol::properties::lag::LagReport;
 use crate::property::shared;
 use crate::text::counted;
 
-pub(crate) const MONOTONE: PropertyInfo = shared(Property::LagMonotone);
+pub(crate) const MONOTONE: PropertyInfo = shared(Property::Monotone);
 
-pub(crate) const RISE_IS_REAL: PropertyInfo = shared(Property::LagRiseIsReal);
+pub(crate) const RISE_IS_REAL: PropertyInfo = shared(Property::RiseIsReal);
 
 /// The part of a model's state that compares each report with the previous one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -6,13 +6,13 @@ use itertools::Itertools;
 use super::selection::Selection;
 use super::{LagModel, coverage};
 use crate::check::summary::sentences;
-use crate::check::{Results, Search, table};
+use crate::check::{FamilyResults, SearchRunner, table};
 use crate::error::CheckError;
 
 /// Searches each formula under each condition. Fails if an argument is invalid.
 pub(crate) fn search_all<M: LagModel>(
-    search: &mut Search<'_>,
-    results: &mut Results,
+    search: &mut SearchRunner<'_>,
+    results: &mut FamilyResults,
 ) -> Result<(), CheckError> {
     let request = search.request;
     let selection = Selection::<M>::new(&request.values)?;
@@ -32,8 +32,8 @@ pub(crate) fn search_all<M: LagModel>(
 /// Lists the parts of the user's formulas that behave differently outside the searched models.
 fn add_untested_parts<M: LagModel>(
     selection: &Selection<M>,
-    search: &Search<'_>,
-    results: &mut Results,
+    search: &SearchRunner<'_>,
+    results: &mut FamilyResults,
 ) {
     let budget = search.remaining_budget();
     for formula in &selection.formulas {

@@ -8,17 +8,17 @@ use std::sync::Arc;
 use isrlab_protocol::formula::OwnFormula;
 use itertools::Itertools;
 
-use super::{Fault, LagModel, NO_FAULT};
+use super::{LagFault, LagModel, NO_FAULT};
 use crate::check::StateSpace;
 use crate::check::summary::NO_FAULTS;
 use crate::error::CheckError;
-use crate::parameter::{Parameter, Values};
+use crate::parameter::{ModelParameter, ParameterValues};
 
 /// The kinds of fault that one search allows, in the order of [`LagModel::FAULTS`].
-type Condition<M> = Vec<&'static Fault<<M as LagModel>::Constants>>;
+type Condition<M> = Vec<&'static LagFault<<M as LagModel>::Constants>>;
 
 /// The declaration of `--set`.
-pub(crate) const SET: Parameter = Parameter::names(
+pub(crate) const SET: ModelParameter = ModelParameter::names(
     "set",
     Vec::new,
     "Change a parameter of your formula, as in rule.NAME=VALUE; repeatable",
@@ -26,14 +26,14 @@ pub(crate) const SET: Parameter = Parameter::names(
 .any_text("KEY=VALUE");
 
 /// Declares `--rule` with this help text.
-pub(crate) const fn rule_parameter(about: &'static str) -> Parameter {
-    Parameter::names("rule", Vec::new, about).any_text("FILE|EXPRESSION")
+pub(crate) const fn rule_parameter(about: &'static str) -> ModelParameter {
+    ModelParameter::names("rule", Vec::new, about).any_text("FILE|EXPRESSION")
 }
 
 /// Declares `--condition` for the faults of a model.
-pub(crate) const fn condition_parameter<M: LagModel>() -> Parameter {
+pub(crate) const fn condition_parameter<M: LagModel>() -> ModelParameter {
     let about = "Check only with this fault; repeatable. A+B allows both faults in one run";
-    Parameter::names("condition", condition_names::<M>, about).any_text("NAME")
+    ModelParameter::names("condition", condition_names::<M>, about).any_text("NAME")
 }
 
 fn condition_names<M: LagModel>() -> Vec<&'static str> {
@@ -61,7 +61,7 @@ fn parse_condition<M: LagModel>(text: &str) -> Result<Condition<M>, CheckError> 
 }
 
 /// Returns the conditions to search: those of `--condition`, or else the defaults.
-fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckError> {
+fn conditions<M: LagModel>(values: &ParameterValues) -> Result<Vec<Condition<M>>, CheckError> {
     let mut names = values.names("condition");
     if names.is_empty() {
         let faults = M::FAULTS
@@ -78,7 +78,7 @@ fn conditions<M: LagModel>(values: &Values) -> Result<Vec<Condition<M>>, CheckEr
 }
 
 /// Returns the user's formulas: those that `--profile` names, or all if it names none of them.
-fn own_formulas<M: LagModel>(values: &Values) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
+fn own_formulas<M: LagModel>(values: &ParameterValues) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
     let mut formulas = values.definitions.formulas_for(M::READER)?;
     let taken_name = M::PROFILES
         .iter()
@@ -107,7 +107,7 @@ pub(super) struct Selection<M: LagModel> {
 
 impl<M: LagModel> Selection<M> {
     /// Reads the arguments. Fails if a bound, a formula or a condition is invalid.
-    pub(super) fn new(values: &Values) -> Result<Self, CheckError> {
+    pub(super) fn new(values: &ParameterValues) -> Result<Self, CheckError> {
         let formulas = own_formulas::<M>(values)?;
 
         // `--rule` replaces the default profiles, as `--profile` does.
@@ -154,7 +154,7 @@ pub(super) struct Case<M: LagModel> {
 
 impl<M: LagModel> Case<M> {
     /// Fails if a number is out of range.
-    fn new(faults: &Condition<M>, values: &Values) -> Result<Self, CheckError> {
+    fn new(faults: &Condition<M>, values: &ParameterValues) -> Result<Self, CheckError> {
         let name = match faults[..] {
             [] => NO_FAULT.to_owned(),
             _ => faults.iter().map(|fault| fault.name).join("+"),

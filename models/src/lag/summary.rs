@@ -15,7 +15,7 @@ use itertools::Itertools;
 use super::LagModel;
 use super::rises::{MONOTONE, RISE_IS_REAL};
 use crate::check::summary::{NO_FAULTS, set_common_limits, set_summary};
-use crate::check::{Cell, ProfileNoun, Results};
+use crate::check::{FamilyResults, ProfileNoun, PropertyResult};
 use crate::text::listed;
 
 /// Describes a lag that is not monotone.
@@ -28,7 +28,7 @@ struct Search<'a> {
     /// The condition as a phrase, such as "after a restart".
     when: &'a str,
     /// The result for each property.
-    cells: &'a [Cell],
+    cells: &'a [PropertyResult],
 }
 
 impl<'a> Search<'a> {
@@ -42,7 +42,7 @@ impl<'a> Search<'a> {
         self.has(property.name(), Verdict::Violated)
     }
 
-    fn guarantees(self) -> impl Iterator<Item = &'a Cell> {
+    fn guarantees(self) -> impl Iterator<Item = &'a PropertyResult> {
         self.cells
             .iter()
             .filter(|cell| cell.kind == PropertyKind::Guarantee)
@@ -50,20 +50,20 @@ impl<'a> Search<'a> {
 
     /// Whether the lag can exceed the backlog. A lag that is inexact but never too low must be too high.
     fn is_too_high(self) -> bool {
-        let is_never_too_low = self.has(Property::LagNeverUnderstated.name(), Verdict::Holds);
-        self.violates(Property::LagNeverOverstated)
-            || (self.violates(Property::LagExact) && is_never_too_low)
+        let is_never_too_low = self.has(Property::NeverUnderstated.name(), Verdict::Holds);
+        self.violates(Property::NeverOverstated)
+            || (self.violates(Property::Exact) && is_never_too_low)
     }
 
     fn is_too_low(self) -> bool {
-        self.violates(Property::LagNeverUnderstated)
+        self.violates(Property::NeverUnderstated)
     }
 }
 
 /// Returns the searches of one profile. The cells of a search are neighbours in the matrix.
-fn searches<'a>(results: &'a Results, profile: &str) -> Vec<Search<'a>> {
+fn searches<'a>(results: &'a FamilyResults, profile: &str) -> Vec<Search<'a>> {
     let chunks = results.matrix.chunk_by(|a, b| a.report == b.report);
-    let search = |cells: &'a [Cell]| Search {
+    let search = |cells: &'a [PropertyResult]| Search {
         profile: &cells[0].profile,
         when: &cells[0].when,
         cells,
@@ -92,7 +92,7 @@ fn monotonicity(profile: &str, searches: &[Search<'_>]) -> Option<String> {
     // `is_real` is the verdict on whether the backlog rises whenever the lag does.
     let rises = |is_real| {
         conditions_where(searches, |search| {
-            search.violates(Property::LagMonotone) && search.has(RISE_IS_REAL.name, is_real)
+            search.violates(Property::Monotone) && search.has(RISE_IS_REAL.name, is_real)
         })
     };
     let clauses = [
@@ -111,7 +111,7 @@ fn errors(profile: &str, searches: &[Search<'_>]) -> Option<String> {
     let clauses = [
         conditions_where(searches, Search::is_too_low).map(|when| format!("can be too low {when}")),
         conditions_where(searches, |search| {
-            search.is_too_high() || search.violates(Property::LagReachesZero)
+            search.is_too_high() || search.violates(Property::ReachesZero)
         })
         .map(|when| format!("can be too high, or never reach 0, {when}")),
     ];
@@ -133,13 +133,13 @@ fn flaws(search: Search<'_>) -> Option<String> {
     if search.is_too_low() {
         adjectives.push("too low");
     }
-    if search.violates(Property::LagNeverNegative) {
+    if search.violates(Property::NeverNegative) {
         adjectives.push("negative");
     }
 
     let wrong = (!adjectives.is_empty()).then(|| format!("can be {}", listed(&adjectives, "or")));
     let stuck = search
-        .violates(Property::LagReachesZero)
+        .violates(Property::ReachesZero)
         .then(|| "may never reach 0".to_owned());
     sentences(
         &format!("Even {NO_FAULTS}, the formula {}", search.profile),
@@ -149,9 +149,9 @@ fn flaws(search: Search<'_>) -> Option<String> {
 
 /// Lists the guarantees that a profile violates in the cells that match. `None` if there are none.
 fn violated_guarantees(
-    results: &Results,
+    results: &FamilyResults,
     profile: &str,
-    matches: &dyn Fn(&Cell) -> bool,
+    matches: &dyn Fn(&PropertyResult) -> bool,
 ) -> Option<String> {
     let properties = searches(results, profile)
         .into_iter()
@@ -164,13 +164,13 @@ fn violated_guarantees(
 }
 
 /// Says why each selected formula fails or passes. The failures come first.
-fn verdicts(results: &Results) -> Vec<String> {
+fn verdicts(results: &FamilyResults) -> Vec<String> {
     let mut failures = Vec::new();
     let mut passes = Vec::new();
 
     for name in results.matrix.iter().map(|cell| &*cell.profile).unique() {
         let violated =
-            |matches: &dyn Fn(&Cell) -> bool| violated_guarantees(results, name, matches);
+            |matches: &dyn Fn(&PropertyResult) -> bool| violated_guarantees(results, name, matches);
 
         if let Some(required) = violated(&|cell| results.gate.requires(&cell.property)) {
             failures.push(format!("{name} violates {required}, which you require."));
@@ -218,7 +218,7 @@ fn recommendation<M: LagModel>(searches: &[Search<'_>], flawed: &[&str]) -> Vec<
     let wrong = searches.iter().filter(|search| {
         search.is_too_high()
             || search.is_too_low()
-            || search.violates(Property::LagReachesZero)
+            || search.violates(Property::ReachesZero)
             || search.has(RISE_IS_REAL.name, Verdict::Violated)
     });
     let faults = wrong
@@ -232,7 +232,7 @@ fn recommendation<M: LagModel>(searches: &[Search<'_>], flawed: &[&str]) -> Vec<
 }
 
 /// Returns the sentences about the formulas: a recommendation if the results support one, or else their behaviour.
-fn answer<M: LagModel>(results: &Results) -> Vec<String> {
+fn answer<M: LagModel>(results: &FamilyResults) -> Vec<String> {
     let recommended = M::name_of(M::RECOMMENDED);
     let of_recommended = searches(results, recommended);
     let mut profiles = results
@@ -280,8 +280,8 @@ fn answer<M: LagModel>(results: &Results) -> Vec<String> {
 /// Says under which conditions a limit differs from that of the search without faults. `None` if there are none.
 ///
 /// `word` finds the limit among the parts of a bound, as `record` finds `2 records`.
-fn different_sizes(results: &Results, word: &str) -> Option<String> {
-    let size_of = |cell: &Cell| {
+fn different_sizes(results: &FamilyResults, word: &str) -> Option<String> {
+    let size_of = |cell: &PropertyResult| {
         results
             .report(cell)
             .bound
@@ -308,7 +308,7 @@ fn different_sizes(results: &Results, word: &str) -> Option<String> {
 }
 
 /// Sets the summary, and defines the terms and conditions that the results use.
-pub(crate) fn summarize<M: LagModel>(results: &mut Results) {
+pub(crate) fn summarize<M: LagModel>(results: &mut FamilyResults) {
     let answer = answer::<M>(results);
     if results.survey {
         set_summary(results, answer);

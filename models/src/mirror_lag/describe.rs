@@ -8,7 +8,7 @@ use itertools::Itertools;
 use stateright::Model;
 
 use super::model::{MirrorAction, MirrorLag, properties};
-use super::state::{Entry, MirrorState, Response};
+use super::state::{MirrorState, SourceEntry, SourceResponse};
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::{list_counts, or_unknown};
 
@@ -149,21 +149,21 @@ impl Describe for MirrorLag {
     }
 
     fn variables(&self, state: &MirrorState) -> Vec<Variable> {
-        let response = |response: Option<Response>| match response {
+        let response = |response: Option<SourceResponse>| match response {
             None => "none".to_owned(),
-            Some(Response { end, age: 0 }) => format!("end offset {end}"),
-            Some(Response { end, age }) => format!("end offset {end}, read {age} ticks ago"),
+            Some(SourceResponse { end, age: 0 }) => format!("end offset {end}"),
+            Some(SourceResponse { end, age }) => format!("end offset {end}, read {age} ticks ago"),
         };
 
         let mut variables = vec![
             Variable::new("source: end offset", state.end()),
             Variable::new(
                 "source: records at",
-                Value::set(state.offsets(|entry| entry != Entry::Gap)),
+                Value::set(state.offsets(|entry| entry != SourceEntry::Gap)),
             ),
             Variable::new(
                 "target: has",
-                Value::set(state.offsets(|entry| entry == Entry::InTarget)),
+                Value::set(state.offsets(|entry| entry == SourceEntry::InTarget)),
             ),
             Variable::new("mirror: next offset", state.task.position()),
             Variable::new("mirror: in flight", Value::set(state.unacknowledged())),

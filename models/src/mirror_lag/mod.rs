@@ -13,8 +13,8 @@ use isrlab_protocol::mirror::MirrorFormula;
 
 use crate::check::{ModelFamily, Models};
 use crate::error::CheckError;
-use crate::lag::{self, Fault, LagModel};
-use crate::parameter::{Parameter, Values};
+use crate::lag::{self, LagFault, LagModel};
+use crate::parameter::{ModelParameter, ParameterValues};
 
 mod constants;
 mod describe;
@@ -31,7 +31,7 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
     alias: Some("kafka-14112"),
     about: "How should a mirror, which copies a topic, compute its lag? (KAFKA-14112)",
     parameters: &[
-        Parameter::names(
+        ModelParameter::names(
             "profile",
             || MirrorProfile::ALL.map(MirrorProfile::name).to_vec(),
             "Check only this formula; repeatable. Released Kafka offers `flushed`, and the others \
@@ -40,12 +40,12 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         lag::rule_parameter("Check your own formula, such as 'end_offset - lro - 1'; repeatable"),
         lag::SET,
         lag::condition_parameter::<MirrorLag>(),
-        Parameter::flag(
+        ModelParameter::flag(
             "all",
             "Also check the other proposals, and the case `timed`",
         )
         .keeps_survey(),
-        Parameter::number("records", 3, "Number of records produced"),
+        ModelParameter::number("records", 3, "Number of records produced"),
     ],
     models: Models::Derived(lag::search_all::<MirrorLag>),
     summarize: |results| {
@@ -76,36 +76,36 @@ impl LagModel for MirrorLag {
         The topic was then recreated.";
     const INPUTS: &str = "end_offset is the offset after the source's last record. \
         lro (last replicated offset) is the offset of the last copied record.";
-    const FAULTS: &[Fault<MirrorConstants>] = &[
-        Fault {
+    const FAULTS: &[LagFault<MirrorConstants>] = &[
+        LagFault {
             name: "restart",
             when: "after a restart",
             about: "The mirror crashes, and copies everything after its last saved offset again.",
             is_default: true,
             allow: |constants| constants.restarts = 1,
         },
-        Fault {
+        LagFault {
             name: "gaps",
             when: "if offsets have gaps",
             about: "One offset holds no record, as with transactions. Every formula counts it.",
             is_default: true,
             allow: |constants| constants.gaps = 1,
         },
-        Fault {
+        LagFault {
             name: "source-recreated",
             when: "if the topic is recreated",
             about: "The source topic is deleted and created again.",
             is_default: true,
             allow: |constants| constants.recreations = 1,
         },
-        Fault {
+        LagFault {
             name: "any-order",
             when: "if acknowledgements are reordered",
             about: "The target acknowledges records out of order, because the mirror retries.",
             is_default: true,
             allow: |constants| constants.any_order = true,
         },
-        Fault {
+        LagFault {
             name: "timed",
             when: "with bounded delays",
             about: "No fault: time passes in ticks, and a response takes at most one.",
@@ -122,7 +122,7 @@ impl LagModel for MirrorLag {
         profile.about()
     }
 
-    fn size(values: &Values, _: &str) -> Result<MirrorConstants, CheckError> {
+    fn size(values: &ParameterValues, _: &str) -> Result<MirrorConstants, CheckError> {
         values
             .positive("records", u32::MAX)
             .map(MirrorConstants::no_fault)

@@ -8,7 +8,7 @@
 
 use std::ops::Range;
 
-use isrlab_protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
+use isrlab_protocol::mirror::{LagMeter, MeterState, OffsetReading, SourceTask};
 use isrlab_protocol::properties::lag::ReaderProgress;
 use isrlab_protocol::{Offset, TimeMs};
 use smallvec::SmallVec;
@@ -18,7 +18,7 @@ use crate::lag::Rises;
 
 /// The content of one offset of the source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Entry {
+pub(crate) enum SourceEntry {
     /// No record.
     Gap,
     /// A record that the target does not have.
@@ -29,22 +29,22 @@ pub(crate) enum Entry {
 
 /// A response in flight from the source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Response {
+pub(crate) struct SourceResponse {
     /// The source's end offset when it served the request.
     pub end: Offset,
     /// Ticks since the source read its end offset.
     pub age: u8,
 }
 
-impl Response {
-    pub(super) fn reading(self) -> Reading {
+impl SourceResponse {
+    pub(super) fn reading(self) -> OffsetReading {
         reading(self.end, self.age)
     }
 }
 
 /// Returns a reading that is `age` ticks old. The meter's clock is always 0, so its time is `-age`.
-fn reading(offset: Offset, age: u8) -> Reading {
-    Reading {
+fn reading(offset: Offset, age: u8) -> OffsetReading {
+    OffsetReading {
         offset,
         at: TimeMs(-i64::from(age)),
     }
@@ -54,7 +54,7 @@ fn reading(offset: Offset, age: u8) -> Reading {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MirrorState {
     /// The source's log, by offset.
-    pub(crate) log: SmallVec<[Entry; 16]>,
+    pub(crate) log: SmallVec<[SourceEntry; 16]>,
     /// How often the source topic was recreated.
     pub(crate) recreations: u32,
     pub(crate) restarts: u32,
@@ -62,11 +62,11 @@ pub struct MirrorState {
     /// The offset that the task last saved in the offset store. A restart continues after it.
     pub(crate) flushed_offset: Option<Offset>,
     /// The response to a poll, while it is in flight.
-    pub(crate) poll: Option<Response>,
+    pub(crate) poll: Option<SourceResponse>,
     /// Ticks since the last poll returned.
     pub(crate) ticks_since_poll: u8,
     /// The response to a sample request, while it is in flight.
-    pub(crate) sample: Option<Response>,
+    pub(crate) sample: Option<SourceResponse>,
     /// Ticks since the last sample was taken.
     pub(crate) ticks_since_sample: u8,
     /// The meter's log end offset, if known. For `last-polled` it is the last polled offset.
@@ -94,14 +94,14 @@ pub struct MirrorState {
 
 impl ReaderProgress for MirrorState {
     fn records(&self, offsets: Range<Offset>) -> i64 {
-        self.offsets(|entry| entry != Entry::Gap)
+        self.offsets(|entry| entry != SourceEntry::Gap)
             .filter(|offset| offsets.contains(offset))
             .count() as i64
     }
 
     /// Returns the records that the current task need not copy again, and whose callbacks have run.
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
-        self.offsets(|entry| entry == Entry::InTarget)
+        self.offsets(|entry| entry == SourceEntry::InTarget)
             .filter(|&offset| offset < self.task.position())
             .filter(|&offset| self.unacknowledged().all(|waiting| waiting != offset))
             .map(|offset| offset..offset + 1)
@@ -121,7 +121,10 @@ impl MirrorState {
     }
 
     /// Returns the source's offsets whose entries match, in ascending order.
-    pub(super) fn offsets(&self, matches: impl Fn(Entry) -> bool) -> impl Iterator<Item = Offset> {
+    pub(super) fn offsets(
+        &self,
+        matches: impl Fn(SourceEntry) -> bool,
+    ) -> impl Iterator<Item = Offset> {
         (0..)
             .zip(&self.log)
             .filter_map(move |(offset, &entry)| matches(entry).then_some(offset))
@@ -180,8 +183,9 @@ impl MirrorState {
         let result = update(&mut meter);
 
         let state = meter.state();
-        let age =
-            |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at).as_millis() as u8);
+        let age = |reading: Option<OffsetReading>| {
+            reading.map_or(0, |reading| (-reading.at).as_millis() as u8)
+        };
         self.meter_leo = state.leo.map(|leo| leo.offset);
         self.leo_age = age(state.leo);
         self.lro = state.lro.map(|lro| lro.offset);

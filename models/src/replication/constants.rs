@@ -8,7 +8,7 @@ use crate::parameter::in_range;
 
 /// Whether a state has the records that a true leader ever committed.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum History {
+pub enum CommitTracking {
     /// The states are those of the TLA+ specification.
     Omitted,
     /// `committed-is-forever` needs this. It enlarges the state space.

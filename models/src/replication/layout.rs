@@ -8,7 +8,7 @@
 
 use std::array;
 
-use super::constants::{Constants, History};
+use super::constants::{CommitTracking, Constants};
 
 /// A range of bits in a packed state.
 #[derive(Clone, Copy, Debug, Default)]
@@ -116,7 +116,7 @@ impl Packer {
 
 impl Layout {
     /// Places all fields. The caller must check that `bits` fits into a word.
-    pub(crate) fn new(constants: Constants, history: History) -> Self {
+    pub(crate) fn new(constants: Constants, history: CommitTracking) -> Self {
         let Constants {
             replicas,
             log_size,
@@ -154,7 +154,7 @@ impl Layout {
             quorum_epoch: packer.field(epoch_bits),
             quorum_isr: packer.field(replicas),
             next_record: packer.field(bits_for(max_records)),
-            committed: packer.field_if(history == History::Tracked, max_records),
+            committed: packer.field_if(history == CommitTracking::Tracked, max_records),
             crashes: packer.field(bits_for(crashes)),
 
             record_bits,

@@ -11,11 +11,11 @@
 //! - A *presumed leader* is a replica whose latest request made it leader. There can be several.
 //! - The *true leader* is the presumed leader in the quorum's epoch.
 //!
-//! We add an optional [`History`]: the records that a true leader ever committed.
+//! We add an optional [`CommitTracking`]: the records that a true leader ever committed.
 
 use crate::check::{ModelFamily, Models, StateSpace, summary};
 use crate::error::CheckError;
-use crate::parameter::{Parameter, Values};
+use crate::parameter::{ModelParameter, ParameterValues};
 
 mod action;
 mod constants;
@@ -28,7 +28,7 @@ mod steps;
 mod story;
 mod view;
 
-pub use constants::{Constants, History};
+pub use constants::{CommitTracking, Constants};
 pub use model::Replication;
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 
@@ -42,21 +42,21 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
     alias: None,
     about: "Do committed records survive when followers truncate their logs?",
     parameters: &[
-        Parameter::names(
+        ModelParameter::names(
             "profile",
             || ReplicationProfile::NAMES.to_vec(),
             "Check only this profile; repeatable",
         )
         .covering(ReplicationProfile::covering),
-        Parameter::number("replicas", 3, "Number of replicas (1 to 8)"),
-        Parameter::number("log-size", 1, "Maximum records in a log (1 to 8)"),
-        Parameter::number("records", 2, "Maximum records written in total (0 to 14)"),
-        Parameter::number(
+        ModelParameter::number("replicas", 3, "Number of replicas (1 to 8)"),
+        ModelParameter::number("log-size", 1, "Maximum records in a log (1 to 8)"),
+        ModelParameter::number("records", 2, "Maximum records written in total (0 to 14)"),
+        ModelParameter::number(
             "max-leader-epoch",
             2,
             "Highest leader epoch; the first is 0 (0 to 14)",
         ),
-        Parameter::number(
+        ModelParameter::number(
             "crashes",
             0,
             "How often a replica may crash and restart from its checkpoint (0 to 7)",
@@ -74,7 +74,7 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
 };
 
 /// Returns two models for each selected profile: one without history, and one with it.
-fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
+fn models(values: &ParameterValues) -> Result<Vec<StateSpace>, CheckError> {
     let constants = Constants {
         replicas: values.number("replicas"),
         log_size: values.number("log-size"),
@@ -90,7 +90,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
         ReplicationProfile::name,
     ) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
-        for history in [History::Omitted, History::Tracked] {
+        for history in [CommitTracking::Omitted, CommitTracking::Tracked] {
             let model = Replication::new(profile, constants, history)?;
             models.push(StateSpace {
                 about: Some(profile.about().to_owned()),

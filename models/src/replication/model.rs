@@ -7,7 +7,7 @@ use isrlab_checker::indexed_properties;
 use stateright::{Model, Property};
 
 use super::action::Action;
-use super::constants::{Constants, History};
+use super::constants::{CommitTracking, Constants};
 use super::layout::Layout;
 use super::profile::{ReplicationProfile, Rules};
 use super::view::View;
@@ -34,7 +34,7 @@ impl Replication {
     pub fn new(
         profile: ReplicationProfile,
         constants: Constants,
-        history: History,
+        history: CommitTracking,
     ) -> Result<Self, CheckError> {
         let rules = Rules {
             handles_out_of_range: constants.crashes > 0,
@@ -51,7 +51,7 @@ impl Replication {
         name: &str,
         rules: Rules,
         constants: Constants,
-        history: History,
+        history: CommitTracking,
     ) -> Result<Self, CheckError> {
         constants.validate()?;
         let layout = Layout::new(constants, history);
@@ -135,8 +135,9 @@ mod tests {
     #[test]
     fn logs_have_no_holes_and_each_record_has_one_offset() {
         for profile in ReplicationProfile::ALL {
-            let model = Replication::new(profile, Constants::new(2, 2, 2, 2), History::Tracked)
-                .expect("fits");
+            let model =
+                Replication::new(profile, Constants::new(2, 2, 2, 2), CommitTracking::Tracked)
+                    .expect("fits");
             let states = reachable(&model);
             assert!(states.len() > 7000);
 
@@ -167,8 +168,13 @@ mod tests {
 
     #[test]
     fn errors_name_the_constant_and_the_accepted_range() {
-        let model =
-            |constants| Replication::new(ReplicationProfile::Kip320, constants, History::Tracked);
+        let model = |constants| {
+            Replication::new(
+                ReplicationProfile::Kip320,
+                constants,
+                CommitTracking::Tracked,
+            )
+        };
         let text = |constants| model(constants).expect_err("invalid").to_string();
         assert_eq!(
             text(Constants::new(0, 2, 2, 2)),

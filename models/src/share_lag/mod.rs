@@ -14,8 +14,8 @@ use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 
 use crate::check::{ModelFamily, Models};
 use crate::error::CheckError;
-use crate::lag::{self, Fault, LagModel};
-use crate::parameter::{Parameter, Values};
+use crate::lag::{self, LagFault, LagModel};
+use crate::parameter::{ModelParameter, ParameterValues};
 
 mod constants;
 mod describe;
@@ -46,7 +46,7 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
     alias: Some("kip-1226"),
     about: "What is the lag of a share group, which finishes records in any order? (KIP-1226)",
     parameters: &[
-        Parameter::names(
+        ModelParameter::names(
             "profile",
             || ShareProfile::ALL.map(ShareProfile::name).to_vec(),
             "Check only this profile; repeatable. The defaults are the formulas \
@@ -59,18 +59,18 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         ),
         lag::SET,
         lag::condition_parameter::<ShareLag>(),
-        Parameter::flag("all", "Check every profile").keeps_survey(),
-        Parameter::number(
+        ModelParameter::flag("all", "Check every profile").keeps_survey(),
+        ModelParameter::number(
             "records",
             2,
             "Number of records produced. Without it, --rule has 3 under `deletion`",
         ),
-        Parameter::number(
+        ModelParameter::number(
             "writes",
             ShareConstants::WRITES,
             "Maximum writes in flight to the share coordinator",
         ),
-        Parameter::number(
+        ModelParameter::number(
             "deliveries",
             ShareConstants::DELIVERIES as u32,
             "Maximum deliveries of a record (group.share.delivery.count.limit). \
@@ -106,36 +106,36 @@ impl LagModel for ShareLag {
     const INPUTS: &str = "end_offset is the offset after the last record. \
         All records below start_offset are finished, \
         and delivery_complete_count counts the finished ones from there on.";
-    const FAULTS: &[Fault<ShareConstants>] = &[
-        Fault {
+    const FAULTS: &[LagFault<ShareConstants>] = &[
+        LagFault {
             name: FAIL_OVER,
             when: "after a fail-over",
             about: "Another broker becomes the leader, and loads the group's saved progress.",
             is_default: true,
             allow: |constants| constants.failovers = 1,
         },
-        Fault {
+        LagFault {
             name: "write-lost",
             when: "after a lost write",
             about: "One write of the group's progress fails. Formulas read only the saved values.",
             is_default: true,
             allow: |constants| constants.lost_writes = 1,
         },
-        Fault {
+        LagFault {
             name: "response-lost",
             when: "after a lost response",
             about: "One write is saved, but the leader treats it as failed.",
             is_default: true,
             allow: |constants| constants.lost_responses = 1,
         },
-        Fault {
+        LagFault {
             name: DELETION,
             when: "after a deletion",
             about: "The oldest records are deleted, even if they are not finished.",
             is_default: true,
             allow: |constants| constants.log_moves = 1,
         },
-        Fault {
+        LagFault {
             name: "offset-reset",
             when: "after an offset reset",
             about: "An operator moves the start offset within the log, even during a report.",
@@ -152,7 +152,7 @@ impl LagModel for ShareLag {
         profile.about()
     }
 
-    fn size(values: &Values, condition: &str) -> Result<ShareConstants, CheckError> {
+    fn size(values: &ParameterValues, condition: &str) -> Result<ShareConstants, CheckError> {
         let has_own_formula = !values.definitions.formulas.is_empty();
         let records = if has_own_formula && condition == DELETION && !values.is_given("records") {
             RECORDS_UNDER_DELETION

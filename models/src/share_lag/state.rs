@@ -86,8 +86,8 @@ pub(crate) struct PersistedState {
 
 impl PersistedState {
     /// Returns the start offset and the delivery complete count, as the group coordinator reads them.
-    pub(super) fn summary(&self) -> Reading {
-        Reading {
+    pub(super) fn summary(&self) -> FirstRead {
+        FirstRead {
             offset: self.start_offset,
             count: self.count,
         }
@@ -116,7 +116,7 @@ pub(super) fn batch(offset: Offset, state: RecordState, deliveries: u16) -> Stat
 /// It is the share coordinator's state summary (start offset and delivery complete count), or for
 /// `broken-read-order` the log end offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Reading {
+pub(crate) struct FirstRead {
     pub offset: Offset,
     /// The summary's delivery complete count, if it is known.
     pub count: Option<Offset>,
@@ -141,7 +141,7 @@ pub struct ShareLagState {
     pub(crate) writes: SmallVec<[InFlightWrite; 2]>,
     pub(crate) persisted: PersistedState,
     /// The group coordinator's first reading, until it makes the second.
-    pub(crate) first_reading: Option<Reading>,
+    pub(crate) first_reading: Option<FirstRead>,
     /// The share coordinator's summary has not changed since `first_reading`.
     pub(crate) read_is_current: bool,
     pub(crate) rises: Rises,

@@ -6,14 +6,14 @@ use isrlab_protocol::TimeMs;
 use itertools::Itertools;
 use stateright::Model;
 
-use super::model::{TimestampAction, Timestamps, properties};
+use super::model::{TimestampAction, TimestampModel, properties};
 use super::profile::TimestampCondition;
-use super::state::{Entry, TimestampState, time};
+use super::state::{StoredEntry, TimestampState, time};
 use crate::macros::{action_kinds_from_variants, describe_properties};
 use crate::text::broker;
 
 /// Describes a stored record: its timestamp, and the circumstances of its append.
-fn entry_text(entry: &Entry) -> String {
+fn entry_text(entry: &StoredEntry) -> String {
     let header = entry.header.map_or(String::new(), |header| {
         format!(", batch time {}", time(header))
     });
@@ -28,7 +28,7 @@ fn entry_text(entry: &Entry) -> String {
     )
 }
 
-impl Describe for Timestamps {
+impl Describe for TimestampModel {
     describe_properties!(properties::of);
     action_kinds_from_variants!();
 

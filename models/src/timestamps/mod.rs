@@ -10,7 +10,7 @@ use isrlab_protocol::timestamp::TimestampRules;
 
 use crate::check::{ModelFamily, Models, StateSpace};
 use crate::error::CheckError;
-use crate::parameter::{Parameter, Values};
+use crate::parameter::{ModelParameter, ParameterValues};
 
 mod describe;
 mod model;
@@ -18,7 +18,7 @@ mod profile;
 mod state;
 mod summary;
 
-use model::{TimestampConstants, Timestamps};
+use model::{TimestampConstants, TimestampModel};
 use profile::{CONDITIONS, DEFAULT_RULES};
 use summary::summarize;
 
@@ -28,22 +28,22 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
     alias: Some("kafka-3026"),
     about: "What does each timestamp policy guarantee if clocks are wrong? (KAFKA-3026)",
     parameters: &[
-        Parameter::names(
+        ModelParameter::names(
             "profile",
             || TimestampRules::NAMES.to_vec(),
             "Check only this profile; repeatable. proposed-3026 is the ticket, and kafka-* are \
              releases [default: proposed-3026, kafka-0.10, kafka-4.0]",
         )
         .covering(|profile| profile.timestamp_rules.map(TimestampRules::name)),
-        Parameter::names(
+        ModelParameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this case; repeatable",
         ),
-        Parameter::flag("all", "Check every profile").keeps_survey(),
-        Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
-        Parameter::number("records", 2, "Maximum records in the log (1 to 4)"),
-        Parameter::number(
+        ModelParameter::flag("all", "Check every profile").keeps_survey(),
+        ModelParameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
+        ModelParameter::number("records", 2, "Maximum records in the log (1 to 4)"),
+        ModelParameter::number(
             "max-leader-epoch",
             1,
             "Highest leader epoch; the first is 0 (0 to 3)",
@@ -54,7 +54,7 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
 };
 
 /// Returns a model for each selected condition and profile. Fails if a number is out of range.
-fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
+fn models(values: &ParameterValues) -> Result<Vec<StateSpace>, CheckError> {
     let constants = TimestampConstants {
         max_clock: values.number("max-clock"),
         max_records: values.number("records"),
@@ -69,7 +69,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
     let conditions = values.chosen("condition", &CONDITIONS, |condition| condition.name);
 
     StateSpace::matrix(&conditions, &profiles, |profile, condition| {
-        let model = Timestamps::new(profile, condition, constants)?;
+        let model = TimestampModel::new(profile, condition, constants)?;
         Ok(StateSpace::new(profile.name(), model))
     })
 }

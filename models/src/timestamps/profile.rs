@@ -2,7 +2,7 @@
 
 use isrlab_protocol::timestamp::{TimestampRules, TimestampType};
 
-use crate::check::Condition;
+use crate::check::FaultCondition;
 
 /// The rules that are checked by default: the proposal in KAFKA-3026, and the first and latest released ones.
 pub(super) const DEFAULT_RULES: [TimestampRules; 3] = [
@@ -36,23 +36,23 @@ impl TimestampCondition {
 }
 
 /// The values of `--condition`, in the order of the results.
-pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
-    Condition {
+pub(super) const CONDITIONS: [FaultCondition<TimestampCondition>; 4] = [
+    FaultCondition {
         name: "create-time",
         when: "with ordinary timestamps",
         faults: TimestampCondition::CreateTime,
     },
-    Condition {
+    FaultCondition {
         name: "overflow",
         when: "if the age of a timestamp overflows 64 bits",
         faults: TimestampCondition::Overflow,
     },
-    Condition {
+    FaultCondition {
         name: "append-time",
         when: "if clocks only advance",
         faults: TimestampCondition::LogAppendTime,
     },
-    Condition {
+    FaultCondition {
         name: "clock-back",
         when: "if a clock steps back",
         faults: TimestampCondition::ClockBack,

@@ -21,7 +21,7 @@ pub(crate) fn time(time: TimeMs) -> String {
 
 /// A stored record with its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Entry {
+pub(crate) struct StoredEntry {
     /// The producer's timestamp.
     pub sent: TimeMs,
     /// The timestamp in the log.
@@ -53,7 +53,7 @@ pub(crate) struct TimestampState {
     /// The number of records in the log.
     pub length: u8,
     /// The log, the same on both brokers. Entries from `length` on have default values.
-    pub log: [Entry; RECORDS_MAX],
+    pub log: [StoredEntry; RECORDS_MAX],
     /// The last step rejected a batch.
     pub rejected: bool,
     /// The properties that the last step's batch has kept or violated. Empty after any other step.
@@ -61,7 +61,7 @@ pub(crate) struct TimestampState {
 }
 
 impl TimestampState {
-    pub(crate) fn records(&self) -> &[Entry] {
+    pub(crate) fn records(&self) -> &[StoredEntry] {
         &self.log[..usize::from(self.length)]
     }
 
@@ -69,7 +69,7 @@ impl TimestampState {
         self.clocks[usize::from(self.leader)]
     }
 
-    pub(super) fn append(&mut self, entry: Entry) {
+    pub(super) fn append(&mut self, entry: StoredEntry) {
         self.log[usize::from(self.length)] = entry;
         self.length += 1;
     }

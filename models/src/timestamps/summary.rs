@@ -10,11 +10,11 @@ use itertools::Itertools;
 
 use super::profile::CONDITIONS;
 use crate::check::summary::set_summary;
-use crate::check::{Cell, Results};
+use crate::check::{FamilyResults, PropertyResult};
 use crate::text::listed;
 
 /// Sets the summary, and defines the terms and conditions that the results use.
-pub(super) fn summarize(results: &mut Results) {
+pub(super) fn summarize(results: &mut FamilyResults) {
     let summary = sentences(results);
 
     let conditions = CONDITIONS
@@ -48,15 +48,20 @@ pub(super) fn summarize(results: &mut Results) {
 }
 
 /// Returns the sentences that the verdicts support, the most important first.
-fn sentences(results: &Results) -> Vec<String> {
+fn sentences(results: &FamilyResults) -> Vec<String> {
     let within_limits = CreateTimeWithinLimits.name();
-    let monotonic = LogAppendTimeMonotonic.name();
+    let monotonic = LogAppendTimeHolds.name();
     let mut sentences = Vec::new();
 
     let rejects_cleanly = all_hold(
         results,
         CreateTime,
-        &[RecordTime, WholeBatch, RejectedLeavesLog, ValidIsAccepted],
+        &[
+            RecordTime,
+            WholeBatchOrNothing,
+            RejectedLeavesLog,
+            ValidIsAccepted,
+        ],
     );
     if rejects_cleanly && holds_when(results, within_limits).is_some() {
         let sentence = "CreateTime rejects the whole batch if one timestamp is too far from the leader's clock.";
@@ -92,19 +97,19 @@ fn sentences(results: &Results) -> Vec<String> {
 }
 
 /// Whether each property was checked under a policy, and holds in all of those searches.
-fn all_hold(results: &Results, policy: TimestampType, properties: &[Property]) -> bool {
+fn all_hold(results: &FamilyResults, policy: TimestampType, properties: &[Property]) -> bool {
     properties.iter().all(|property| {
         let found = verdicts(results, policy, property.name());
         !found.is_empty() && found.iter().all(|&verdict| verdict == Verdict::Holds)
     })
 }
 
-fn is_under(cell: &Cell, condition: &str) -> bool {
+fn is_under(cell: &PropertyResult, condition: &str) -> bool {
     cell.condition.as_deref() == Some(condition)
 }
 
 /// Returns the verdicts on a property under one policy.
-fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Verdict> {
+fn verdicts(results: &FamilyResults, policy: TimestampType, property: &str) -> Vec<Verdict> {
     let conditions = CONDITIONS
         .iter()
         .filter(|condition| condition.faults.timestamp_type() == policy);
@@ -120,7 +125,7 @@ fn verdicts(results: &Results, policy: TimestampType, property: &str) -> Vec<Ver
 }
 
 /// Returns the results of one property.
-fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {
+fn cells<'a>(results: &'a FamilyResults, property: &str) -> Vec<&'a PropertyResult> {
     results
         .matrix
         .iter()
@@ -129,7 +134,7 @@ fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {
 }
 
 /// Returns the names of the profiles that were checked.
-fn profiles(results: &Results) -> Vec<&str> {
+fn profiles(results: &FamilyResults) -> Vec<&str> {
     results
         .matrix
         .iter()
@@ -139,7 +144,7 @@ fn profiles(results: &Results) -> Vec<&str> {
 }
 
 /// Lists the conditions under which a property holds for every profile. `None` if there are none.
-fn holds_when(results: &Results, property: &str) -> Option<String> {
+fn holds_when(results: &FamilyResults, property: &str) -> Option<String> {
     let cells = cells(results, property);
     let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
     conditions.retain(|when| {
@@ -151,12 +156,12 @@ fn holds_when(results: &Results, property: &str) -> Option<String> {
 }
 
 /// Lists the conditions under which a property is violated, and names the profiles unless all are affected.
-fn violated_when(results: &Results, property: &str) -> Option<String> {
+fn violated_when(results: &FamilyResults, property: &str) -> Option<String> {
     let mut cells = cells(results, property);
     cells.retain(|cell| cell.verdict == Verdict::Violated);
 
     // The cells of one condition are neighbours (see `StateSpace::matrix`), and there is one for each profile.
-    let phrase = |cells: &[&Cell]| {
+    let phrase = |cells: &[&PropertyResult]| {
         if cells.len() == profiles(results).len() {
             return cells[0].when.to_owned();
         }

@@ -1,20 +1,20 @@
 //! Runs a check in this process, from the arguments of `isrlab check`.
 
 use isrlab_models::CHECKS;
-use isrlab_models::check::{Request, Results};
-use isrlab_models::parameter::{ParameterKind, Values};
+use isrlab_models::check::{CheckRequest, FamilyResults};
+use isrlab_models::parameter::{ParameterKind, ParameterValues};
 
 /// Runs a check. `line` is its name, then its parameters and some options of the search.
-pub(crate) fn results(line: &str) -> Results {
+pub(crate) fn results(line: &str) -> FamilyResults {
     let mut words = line.split_whitespace();
     let name = words.next().expect("the name of a check");
     let check = CHECKS
         .into_iter()
         .find(|check| check.name == name)
         .expect("a known check");
-    let mut request = Request {
-        values: Values::new(check.parameters),
-        ..Request::default()
+    let mut request = CheckRequest {
+        values: ParameterValues::new(check.parameters),
+        ..CheckRequest::default()
     };
     while let Some(option) = words.next() {
         let name = option.strip_prefix("--").expect("an option");

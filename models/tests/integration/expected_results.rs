@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use isrlab_checker::{Limits, Verdict, check};
-use isrlab_models::check::{Comparison, ExpectedResult, compare, table};
-use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
+use isrlab_models::check::{ExpectedMatch, ExpectedResult, compare, table};
+use isrlab_models::replication::{CommitTracking, Constants, Replication, ReplicationProfile};
 
 use crate::command::results;
 
@@ -56,9 +56,9 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
             let is_added =
                 line.contains("--condition") && cell.condition.as_deref() == Some("no-fault");
             match &cell.comparison {
-                Comparison::AsExpected if is_added => {}
-                Comparison::AsExpected => compared += 1,
-                Comparison::NotInTable => {}
+                ExpectedMatch::AsExpected if is_added => {}
+                ExpectedMatch::AsExpected => compared += 1,
+                ExpectedMatch::NotInTable => {}
                 other => panic!("{} {}: {other}", cell.model, cell.property),
             }
         }
@@ -90,7 +90,7 @@ fn large_models_give_the_expected_results() {
     let model = Replication::new(
         ReplicationProfile::Kip320,
         Constants::new(3, 3, 3, 2),
-        History::Omitted,
+        CommitTracking::Omitted,
     )
     .expect("fits");
     let report = check(&model, &Limits::default(), &mut |_| ());
@@ -99,7 +99,7 @@ fn large_models_give_the_expected_results() {
         report
             .properties
             .iter()
-            .all(|property| compare(&table, &report, property) == Comparison::AsExpected)
+            .all(|property| compare(&table, &report, property) == ExpectedMatch::AsExpected)
     );
 }
 
@@ -183,21 +183,24 @@ fn any_changed_result_is_a_change() {
     ];
     assert_eq!(
         compare(std::slice::from_ref(&row), report, property),
-        Comparison::AsExpected
+        ExpectedMatch::AsExpected
     );
     for change in changes {
         let mut row = row.clone();
         change(&mut row);
         assert!(matches!(
             compare(&[row], report, property),
-            Comparison::Changed(_)
+            ExpectedMatch::Changed(_)
         ));
     }
     let other = ExpectedResult {
         model: "another".to_owned(),
         ..row
     };
-    assert_eq!(compare(&[other], report, property), Comparison::NotInTable);
+    assert_eq!(
+        compare(&[other], report, property),
+        ExpectedMatch::NotInTable
+    );
 }
 
 #[test]
@@ -208,6 +211,6 @@ fn an_unfinished_search_is_never_as_expected() {
         results
             .matrix
             .iter()
-            .all(|cell| cell.comparison == Comparison::Unfinished)
+            .all(|cell| cell.comparison == ExpectedMatch::Unfinished)
     );
 }

@@ -4,8 +4,8 @@
 //! saturated ages and ranked offsets lose nothing that a rule can observe.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Effect, Expanded, Focus, Setting, Start, State, compress, expand,
-    for_each_step, initial_states, settings,
+    Action, Behaviour, Expanded, InitialStates, PropertyGroup, Setting, State, StepEvents,
+    compress, expand, for_each_step, initial_states, settings,
 };
 use isrlab_protocol::{Acks, IsrProfile, NewLeaderReset, ReplicaSet, TimeMs};
 use proptest::prelude::*;
@@ -126,7 +126,7 @@ fn any_setting() -> impl Strategy<Value = Setting> {
         proptest::sample::select(IsrProfile::ALL.to_vec()),
         proptest::sample::select(resets.to_vec()),
         proptest::sample::select(Behaviour::ALL.to_vec()),
-        proptest::sample::select(Start::ALL.to_vec()),
+        proptest::sample::select(InitialStates::ALL.to_vec()),
         1u8..=2,
     );
     (numbers, kinds, any::<bool>()).prop_map(|(numbers, kinds, alike)| {
@@ -182,7 +182,7 @@ fn any_own_setting() -> impl Strategy<Value = Setting> {
         };
         let values = values(rule, &format!("{load} followers={followers} {start}"));
         let mut settings = settings(&values).unwrap_or_else(|error| panic!("{rule}: {error}"));
-        settings.retain(|setting| setting.focus != Focus::RecordAge);
+        settings.retain(|setting| setting.focus != PropertyGroup::RecordAge);
         index.get(&settings).clone()
     })
 }
@@ -193,7 +193,7 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
     let mut compact = starts[usize::from(start) % starts.len()];
     let mut unbounded = Unbounded::begin(setting.clone(), &compact);
     for (number, choice) in choices.into_iter().enumerate() {
-        let mut steps: Vec<(Action, Effect, State)> = Vec::new();
+        let mut steps: Vec<(Action, StepEvents, State)> = Vec::new();
         for_each_step(&setting, &compact, |action, effect, next| {
             steps.push((action, effect, next))
         });

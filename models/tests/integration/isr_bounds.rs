@@ -3,7 +3,8 @@
 
 use isrlab_models::isr::properties::{self, G1, LEAVES_ISR, NO_FLAPPING, REJOINS_ISR};
 use isrlab_models::isr::{
-    Behaviour, Bound, Budget, Focus, Graph, Mismatch, Setting, Start, exact_bound, verify,
+    Behaviour, Bound, Graph, InitialStates, Mismatch, PropertyGroup, SearchBudget, Setting,
+    exact_bound, verify,
 };
 use isrlab_protocol::IsrProfile::{self, *};
 use isrlab_protocol::NewLeaderReset;
@@ -16,15 +17,15 @@ use crate::command::results;
 pub(crate) const UNBOUNDED: u16 = u16::MAX;
 
 /// The searches of a default check.
-const SEARCHES: [(Behaviour, Focus); 4] = [
-    (Behaviour::Any, Focus::Safety),
-    (Behaviour::Diligent, Focus::Membership),
-    (Behaviour::Returning, Focus::Membership),
-    (Behaviour::Any, Focus::RecordAge),
+const SEARCHES: [(Behaviour, PropertyGroup); 4] = [
+    (Behaviour::Any, PropertyGroup::Safety),
+    (Behaviour::Diligent, PropertyGroup::Membership),
+    (Behaviour::Returning, PropertyGroup::Membership),
+    (Behaviour::Any, PropertyGroup::RecordAge),
 ];
 
 fn graph(setting: &Setting) -> Graph {
-    Graph::explore(setting, &Budget::unlimited()).expect("no limit")
+    Graph::explore(setting, &SearchBudget::unlimited()).expect("no limit")
 }
 
 /// Returns the bound that follows from reading the rule, or `None` if there is no closed formula.
@@ -110,7 +111,7 @@ fn small_setting(followers: u8, largest: u8) -> impl Strategy<Value = Setting> {
 
 /// Compares each bound that has a formula, in all searches of a default check.
 fn compare_with_formulas(setting: &Setting) -> Result<(), TestCaseError> {
-    for (start, (behaviour, focus)) in iproduct!(Start::ALL, SEARCHES) {
+    for (start, (behaviour, focus)) in iproduct!(InitialStates::ALL, SEARCHES) {
         let setting = Setting {
             start,
             behaviour,
@@ -124,7 +125,7 @@ fn compare_with_formulas(setting: &Setting) -> Result<(), TestCaseError> {
         {
             let name = counter.info.name;
             if let Some(expected) = formula(&setting, name) {
-                let bound = exact_bound(&graph, counter, &Budget::unlimited()).unwrap();
+                let bound = exact_bound(&graph, counter, &SearchBudget::unlimited()).unwrap();
                 prop_assert_eq!(bound.size(), Some(expected), "{} in {}", name, setting);
             }
         }
@@ -169,7 +170,7 @@ fn the_documented_results_are_those_of_all_rules() {
 /// Compares each bound with hidden followers with that of two real ones. Returns the number of comparisons.
 fn compare_hidden_with_real(rules: &[IsrProfile], lag: u8) -> usize {
     let mut compared = 0;
-    for (&rule, start, (behaviour, focus)) in iproduct!(rules, Start::ALL, SEARCHES) {
+    for (&rule, start, (behaviour, focus)) in iproduct!(rules, InitialStates::ALL, SEARCHES) {
         let base = Setting {
             start,
             behaviour,
@@ -194,7 +195,7 @@ fn compare_hidden_with_real(rules: &[IsrProfile], lag: u8) -> usize {
             .filter(|counter| counter.applies_to(&hidden))
         {
             let bound = |graph| {
-                exact_bound(graph, counter, &Budget::unlimited())
+                exact_bound(graph, counter, &SearchBudget::unlimited())
                     .unwrap()
                     .size()
                     .unwrap()
@@ -250,11 +251,11 @@ fn stateright_contradicts_a_wrong_bound() {
         ),
     ] {
         assert_eq!(
-            verify(&setting, &[(counter, bound)], &Budget::unlimited()).err(),
+            verify(&setting, &[(counter, bound)], &SearchBudget::unlimited()).err(),
             mismatch
         );
     }
-    let never = verify(&setting, &[(G1, Bound::Never)], &Budget::unlimited());
+    let never = verify(&setting, &[(G1, Bound::Never)], &SearchBudget::unlimited());
     assert_eq!(never.err(), Some(Mismatch::NotConfirmed("g1")));
 }
 
@@ -264,16 +265,20 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
         behaviour: Behaviour::Returning,
         ..Setting::of(Pre4485)
     };
-    let outside = exact_bound(&graph(&setting), REJOINS_ISR, &Budget::unlimited()).unwrap();
+    let outside = exact_bound(&graph(&setting), REJOINS_ISR, &SearchBudget::unlimited()).unwrap();
     assert!(
         verify(
             &setting,
             &[(REJOINS_ISR, outside.clone())],
-            &Budget::unlimited()
+            &SearchBudget::unlimited()
         )
         .is_ok()
     );
     // A follower that stays outside is not removed again.
-    let removals = verify(&setting, &[(NO_FLAPPING, outside)], &Budget::unlimited());
+    let removals = verify(
+        &setting,
+        &[(NO_FLAPPING, outside)],
+        &SearchBudget::unlimited(),
+    );
     assert_eq!(removals.err(), Some(Mismatch::NoGrowth("no-flapping")));
 }

@@ -1,15 +1,15 @@
 //! Trace conformance: the model allows each step of the simulator, and reaches the same state.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Expanded, Focus, Leader, Setting, Start, State, compress, initial_states,
-    is_enabled, profile_of, step,
+    Action, Behaviour, Expanded, InitialStates, ModelLeader, PropertyGroup, Setting, State,
+    compress, initial_states, is_enabled, profile_of, step,
 };
 use isrlab_protocol::IsrProfile;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::event::{Event, Interest, Observer, Step, StepKind};
+use isrlab_sim::event::{Event, Interest, ObservedStep, Observer, StepKind};
 use isrlab_sim::spec::{
-    Arrivals, BrokerFault, BrokerSpec, ClusterSpec, Effect, FaultSpec, LagSpec, LinkSpec,
-    LinksSpec, PartitionSpec, PartitionStart, ProducerSpec, Schedule, TimerPhases, TopicSpec,
+    Arrivals, BrokerFault, BrokerSpec, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, LagSpec,
+    LinkSpec, LinksSpec, PartitionSpec, PartitionStart, ProducerSpec, TimerPhases, TopicSpec,
 };
 use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
@@ -84,12 +84,12 @@ impl Shape {
         }
         let pause = |(index, (at, length)): (usize, (u64, u64))| FaultSpec {
             name: format!("pause-{index}"),
-            schedule: Schedule::once(SimTime::from_millis(at)),
-            effect: Effect::Brokers((index as i32 + 2).into(), BrokerFault::Pause(ms(length))),
+            schedule: FaultSchedule::once(SimTime::from_millis(at)),
+            effect: FaultEffect::Brokers((index as i32 + 2).into(), BrokerFault::Pause(ms(length))),
         };
         let start = match setting.start {
-            Start::Established => PartitionStart::Established,
-            Start::Election => PartitionStart::Elected,
+            InitialStates::Established => PartitionStart::Established,
+            InitialStates::Election => PartitionStart::Elected,
         };
         ClusterSpec {
             timer_phases: TimerPhases::Fixed,
@@ -146,7 +146,7 @@ impl Conformance {
     fn new(setting: Setting) -> Self {
         // Only with this focus does a step check the invariants.
         let setting = Setting {
-            focus: Focus::Safety,
+            focus: PropertyGroup::Safety,
             ..setting
         };
         let starts = initial_states(&setting);
@@ -160,7 +160,7 @@ impl Conformance {
                 && state.isr == all
                 && state.high_watermark == 0
                 && followers.iter().all(|f| f.actual_leo == 0)
-                && (setting.start == Start::Established
+                && (setting.start == InitialStates::Established
                     || followers.iter().all(|f| {
                         f.leader_leo_at_fetch == unknown && f.caught_up_age == forgotten(&setting)
                     }))
@@ -258,10 +258,10 @@ impl Observer for Conformance {
 }
 
 /// The simulator's leader in the model's type.
-fn restored(setting: &Setting, seen: &Step<'_>, actual_leo: [i64; 2]) -> Expanded {
+fn restored(setting: &Setting, seen: &ObservedStep<'_>, actual_leo: [i64; 2]) -> Expanded {
     let real = seen.leader;
     let replicas = usize::from(setting.followers) + 1;
-    let mut leader = Leader::restored(
+    let mut leader = ModelLeader::restored(
         replicas,
         0,
         real.log(),
@@ -284,7 +284,7 @@ fn shapes() -> impl Strategy<Value = Shape> {
     let numbers = (1u8..=5, 1u8..=6, 1u8..=2, 1u8..=6);
     let kinds = (
         proptest::sample::select(IsrProfile::ALL.to_vec()),
-        proptest::sample::select(Start::ALL.to_vec()),
+        proptest::sample::select(InitialStates::ALL.to_vec()),
     );
     let places = Just((1..=9u64).collect::<Vec<u64>>()).prop_shuffle();
     let pause = || (0u64..50, 1u64..12);

@@ -5,23 +5,24 @@ use std::time::Duration;
 
 use isrlab_checker::{Limits, Verdict};
 use isrlab_models::Definitions;
-use isrlab_models::check::Request;
+use isrlab_models::check::CheckRequest;
 use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR, TOLERATES};
 use isrlab_models::isr::{
-    Behaviour, Budget, CHECK, Counter, Focus, Graph, OWN, Setting, Start, exact_bound, settings,
+    Behaviour, CHECK, Counter, Graph, InitialStates, OWN, PropertyGroup, SearchBudget, Setting,
+    exact_bound, settings,
 };
-use isrlab_models::parameter::{Argument, Values};
+use isrlab_models::parameter::{Argument, ParameterValues};
 use isrlab_protocol::IsrProfile;
 use isrlab_protocol::expression::Expression;
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
-use isrlab_sim::spec::invariant::Observed;
+use isrlab_sim::spec::invariant::InvariantVariable;
 
 use crate::isr_bounds::UNBOUNDED;
 
 /// Returns the values for the text of a rule file. `options` has words such as `gap=1`, `start=election` or
 /// `rule.wait=5s`.
-pub(crate) fn values(rule: &str, options: &str) -> Values {
-    let (mut values, mut overrides) = (Values::new(CHECK.parameters), Vec::new());
+pub(crate) fn values(rule: &str, options: &str) -> ParameterValues {
+    let (mut values, mut overrides) = (ParameterValues::new(CHECK.parameters), Vec::new());
     for option in options.split_whitespace() {
         let (name, value) = option.split_once('=').expect("NAME=VALUE");
         let argument = value
@@ -48,13 +49,13 @@ fn library(name: &str) -> &'static str {
 }
 
 fn bounds(setting: &Setting, counters: &[&Counter]) -> Vec<Option<u16>> {
-    let graph = Graph::explore(setting, &Budget::unlimited()).expect("no limit");
+    let graph = Graph::explore(setting, &SearchBudget::unlimited()).expect("no limit");
     let counters = counters
         .iter()
         .filter(|counter| counter.applies_to(setting));
     counters
         .map(|&counter| {
-            exact_bound(&graph, counter, &Budget::unlimited())
+            exact_bound(&graph, counter, &SearchBudget::unlimited())
                 .unwrap()
                 .size()
         })
@@ -167,7 +168,7 @@ fn the_tolerance_of_a_rule_does_not_depend_on_the_tick() {
 
 #[test]
 fn only_a_rule_that_a_shorter_log_can_affect_gets_restarts() {
-    use Focus::{Membership, RecordAge, Safety};
+    use PropertyGroup::{Membership, RecordAge, Safety};
     for (rule, expected) in [
         ("joins = 'base && since_caught_up <= lag_time_max'", &[][..]),
         ("high.watermark.waits = 'lag < 2 || in_isr'", &[]),
@@ -196,8 +197,11 @@ fn only_a_rule_that_may_be_unsafe_gets_late_removals() {
         ("leaves = 'since_fetch > 20s'", &[][..]),
         ("joins = 'base && offset >= previous_offset'", &[]),
         ("high.watermark.waits = 'lag < 2 || in_isr'", &[]),
-        ("high.watermark.waits = 'base && lag < 2'", &[Focus::Safety]),
-        ("joins = 'base || caught_up'", &[Focus::Safety]),
+        (
+            "high.watermark.waits = 'base && lag < 2'",
+            &[PropertyGroup::Safety],
+        ),
+        ("joins = 'base || caught_up'", &[PropertyGroup::Safety]),
     ] {
         let settings = settings(&values(rule, "followers=1 start=established")).unwrap();
         let focuses: Vec<_> = settings
@@ -210,8 +214,8 @@ fn only_a_rule_that_may_be_unsafe_gets_late_removals() {
 }
 
 /// Returns the request that checks a rule file.
-fn request(rule: &str, options: &str) -> Request {
-    Request {
+fn request(rule: &str, options: &str) -> CheckRequest {
+    CheckRequest {
         values: values(rule, options),
         threads: Some(1),
         // The default limit would make the result depend on the speed of the machine.
@@ -219,12 +223,12 @@ fn request(rule: &str, options: &str) -> Request {
             timeout: Some(Duration::from_secs(3_600)),
             ..Limits::default()
         },
-        ..Request::default()
+        ..CheckRequest::default()
     }
 }
 
 /// Runs the check, and returns the verdict and the detail of a property.
-fn verdict(request: &Request, property: &str) -> (Verdict, String) {
+fn verdict(request: &CheckRequest, property: &str) -> (Verdict, String) {
     let results = CHECK.run(request, &mut |_| ()).expect("a valid request");
     let sentence = results
         .sentences
@@ -250,7 +254,7 @@ fn unsafe_rules_violate_a_guarantee() {
         "joins = 'base || min_isr > 1'",
     ] {
         // The searches after the counterexample are the large ones.
-        let request = Request {
+        let request = CheckRequest {
             properties: vec!["has-committed".into()],
             stops_at_counterexample: true,
             ..request(rule, "start=established behaviour=any")
@@ -374,7 +378,8 @@ fn two_followers_can_both_recover() {
                 setting.alike,
             )
         });
-    let expected = [false, true].map(|alike| (2, Behaviour::Returning, Start::Established, alike));
+    let expected =
+        [false, true].map(|alike| (2, Behaviour::Returning, InitialStates::Established, alike));
     assert_eq!(found.into_iter().collect::<Vec<_>>(), expected);
 }
 
@@ -409,7 +414,7 @@ fn an_invariant_enlarges_no_other_search() {
     assert_eq!(
         settings
             .iter()
-            .filter(|setting| setting.hidden == 0 && setting.focus == Focus::Membership)
+            .filter(|setting| setting.hidden == 0 && setting.focus == PropertyGroup::Membership)
             .map(scale)
             .collect::<Vec<_>>(),
         expected
@@ -441,8 +446,8 @@ fn an_invariant_about_a_fault_of_a_scenario_is_refused() {
     let path = concat!(env!("CARGO_TARGET_TMPDIR"), "/named-fault.toml");
     std::fs::write(path, text).expect("a writable folder");
     let mut file = InvariantFile::load(path, &[]).expect("a valid file");
-    file.invariants[0].condition = Expression::Quantity(Observed::Fault(0));
-    let mut values = Values::new(CHECK.parameters);
+    file.invariants[0].condition = Expression::Quantity(InvariantVariable::Fault(0));
+    let mut values = ParameterValues::new(CHECK.parameters);
     values.definitions = Definitions::new(&[], vec![file], &[]).expect("no overrides");
     let error = settings(&values).expect_err("no named faults").to_string();
     assert!(error.contains("use `faults`"), "{error}");

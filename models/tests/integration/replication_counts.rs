@@ -9,7 +9,7 @@
 //! It must have no symmetry or invariants.
 
 use isrlab_checker::{Limits, Report, check};
-use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
+use isrlab_models::replication::{CommitTracking, Constants, Replication, ReplicationProfile};
 
 const R2_E1: Constants = Constants::new(2, 2, 2, 1);
 const R2_E2: Constants = Constants::new(2, 2, 2, 2);
@@ -18,7 +18,7 @@ const R3_E1: Constants = Constants::new(3, 2, 2, 1);
 const R3_E2: Constants = Constants::new(3, 2, 2, 2);
 
 fn run(profile: ReplicationProfile, constants: Constants) -> Report {
-    let model = Replication::new(profile, constants, History::Omitted).expect("fits");
+    let model = Replication::new(profile, constants, CommitTracking::Omitted).expect("fits");
     check(&model, &Limits::default(), &mut |_| ())
 }
 
@@ -74,7 +74,7 @@ fn large_spaces_are_those_of_the_specification() {
     let model = Replication::new(
         ReplicationProfile::Kip320,
         Constants::new(3, 3, 3, 2),
-        History::Omitted,
+        CommitTracking::Omitted,
     );
     let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert_eq!(

@@ -2,7 +2,7 @@
 
 use isrlab_checker::{Limits, check};
 use isrlab_models::replication::{
-    Constants, Fencing, History, Replication, ReplicationProfile, Rules, TruncateWhen,
+    CommitTracking, Constants, Fencing, Replication, ReplicationProfile, Rules, TruncateWhen,
 };
 use isrlab_protocol::FollowerTruncation;
 
@@ -13,7 +13,7 @@ fn lengths(rules: Rules) -> [Option<usize>; 4] {
         "ablation",
         rules,
         Constants::new(3, 2, 2, 2),
-        History::Tracked,
+        CommitTracking::Tracked,
     );
     let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert!(report.is_complete());

@@ -1,10 +1,10 @@
 //! Tests that counterexamples are paths of the model, have a conclusion, and serialize correctly.
 
-use isrlab_checker::trace::{Change, Trace};
+use isrlab_checker::trace::{Trace, VariableChange};
 use isrlab_checker::{Describe, Limits, check};
-use isrlab_models::replication::{Constants, History, Replication, ReplicationProfile};
+use isrlab_models::replication::{CommitTracking, Constants, Replication, ReplicationProfile};
 
-use crate::checker::grid::Grid;
+use crate::checker::grid::GridModel;
 
 fn counterexamples<M: Describe>(model: &M) -> Vec<Trace> {
     let report = check(model, &Limits::default(), &mut |_| ());
@@ -39,7 +39,7 @@ fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
             .1;
         assert_eq!(
             step.changed,
-            Change::between(&model.variables(&before), &step.state)
+            VariableChange::between(&model.variables(&before), &step.state)
         );
         assert!(
             !step.changed.is_empty(),
@@ -77,7 +77,7 @@ fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
 fn counterexamples_are_shortest_paths_of_the_model() {
     for profile in ReplicationProfile::ALL {
         let constants = Constants::new(2, 2, 2, 2);
-        let model = Replication::new(profile, constants, History::Tracked).expect("fits");
+        let model = Replication::new(profile, constants, CommitTracking::Tracked).expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
@@ -88,8 +88,8 @@ fn counterexamples_are_shortest_paths_of_the_model() {
 #[ignore = "a large search: .ci/full searches"]
 fn counterexamples_of_three_replicas_are_paths_of_the_model() {
     for profile in ReplicationProfile::ALL {
-        let model =
-            Replication::new(profile, Constants::new(3, 1, 2, 2), History::Tracked).expect("fits");
+        let model = Replication::new(profile, Constants::new(3, 1, 2, 2), CommitTracking::Tracked)
+            .expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
@@ -97,9 +97,9 @@ fn counterexamples_of_three_replicas_are_paths_of_the_model() {
 }
 
 fn grid_trace() -> Trace {
-    let grid = Grid {
+    let grid = GridModel {
         near: 2,
-        ..Grid::new(3)
+        ..GridModel::new(3)
     };
     let report = check(&grid, &Limits::default(), &mut |_| ());
     report.properties[0]
@@ -124,7 +124,7 @@ fn a_message_has_a_sender_and_a_receiver_among_the_participants() {
     let model = Replication::new(
         ReplicationProfile::Kip101,
         Constants::new(2, 2, 2, 2),
-        History::Omitted,
+        CommitTracking::Omitted,
     )
     .expect("fits");
     let trace = counterexamples(&model).remove(0);

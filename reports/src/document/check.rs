@@ -5,7 +5,7 @@
 //! *exact bound* is a value that the search computed for a property.
 
 use isrlab_checker::{PropertyKind, Report};
-use isrlab_models::check::{Cell as PropertyResult, Glossary, Results, Sentence};
+use isrlab_models::check::{FamilyResults, Glossary, PropertyResult, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{CheckTotal, Outcome, VERSION};
 use itertools::{Itertools, chain};
@@ -17,7 +17,7 @@ pub use super::counterexample::{Detail, counterexample_text};
 use super::counterexample::{Folding, diagram};
 use super::property_table::{PropertyTable, mark};
 use super::text::{WIDTH, wrap, wrapped_lines};
-use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, Verdict, non_empty};
+use super::{Block, Document, Headline, Item, Mark, Section, TableBuilder, TableCell, non_empty};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed, plural};
 
@@ -52,8 +52,8 @@ pub struct CheckView {
     pub fuzz_command: Option<String>,
 }
 
-/// Builds the document of `isrlab check`. `checks` include those of [`Results::checks`].
-pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Document {
+/// Builds the document of `isrlab check`. `checks` include those of [`FamilyResults::checks`].
+pub fn document(check: &FamilyResults, checks: &[CheckTotal], view: &CheckView) -> Document {
     let outcome = Outcome::of(checks);
     let (summary, later_lines) = summary(check, outcome);
     let later_lines = later_lines.into_iter().map(Block::note);
@@ -111,7 +111,7 @@ pub fn document(check: &Results, checks: &[CheckTotal], view: &CheckView) -> Doc
 }
 
 /// Suggests a counterexample unless one was requested, and then the browser.
-fn counterexample_steps(check: &Results, view: &CheckView) -> Vec<Block> {
+fn counterexample_steps(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
     let shows_counterexample = !view.properties.is_empty()
         || view.counterexamples.is_some()
         || (view.shows_first && check.fails());
@@ -151,7 +151,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 }
 
 /// Returns `results.csv`, with one row for each property of each model.
-pub fn results_csv(check: &Results) -> Vec<u8> {
+pub fn results_csv(check: &FamilyResults) -> Vec<u8> {
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states\r\n";
     let mut writer = crate::table::format::writer(Vec::from(header));
@@ -203,7 +203,7 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
 }
 
 /// Returns the verdict. It counts the properties that failed, or else those with a warning.
-fn verdict(check: &Results, checks: &[CheckTotal]) -> Verdict {
+fn verdict(check: &FamilyResults, checks: &[CheckTotal]) -> Headline {
     let outcome = Outcome::of(checks);
     let count = |is_wanted: fn(Outcome) -> bool| {
         let wanted = checks.iter().filter(|total| is_wanted(total.outcome));
@@ -215,9 +215,9 @@ fn verdict(check: &Results, checks: &[CheckTotal]) -> Verdict {
         let is_judged = check.judged.contains(&result.property);
         is_judged && result.kind == PropertyKind::Guarantee && mark(check, result) == Mark::Failed
     });
-    let mut verdict = Verdict::new(outcome, "");
+    let mut verdict = Headline::new(outcome, "");
     if outcome.is_failure() {
-        verdict = Verdict::new(
+        verdict = Headline::new(
             outcome,
             plural(count(Outcome::is_failure), "property", "properties"),
         );
@@ -251,7 +251,7 @@ fn verdict(check: &Results, checks: &[CheckTotal]) -> Verdict {
 
 /// Returns the sentences above the table, and those that do not fit there.
 /// They are the changed results, the check's own summary and the caveats.
-fn summary(check: &Results, outcome: Outcome) -> (Vec<String>, Vec<String>) {
+fn summary(check: &FamilyResults, outcome: Outcome) -> (Vec<String>, Vec<String>) {
     let mut lines = changed_results(check);
     lines.extend(check.summary.iter().cloned());
 
@@ -282,7 +282,7 @@ fn summary(check: &Results, outcome: Outcome) -> (Vec<String>, Vec<String>) {
 
 /// Counts and lists the results that differ from `models/expected`.
 /// Only a *survey* reports them, which is a check without a selected profile or bound.
-fn changed_results(check: &Results) -> Vec<String> {
+fn changed_results(check: &FamilyResults) -> Vec<String> {
     let changed = check
         .matrix
         .iter()
@@ -308,7 +308,7 @@ fn changed_results(check: &Results) -> Vec<String> {
 }
 
 /// Returns sentences about a stopped search, and about everything that was not tested.
-fn caveats(check: &Results) -> Vec<String> {
+fn caveats(check: &FamilyResults) -> Vec<String> {
     let mut sentences = Vec::new();
     let reached_limit = check.reached_limit();
     if let Some(reason) = &reached_limit {
@@ -336,7 +336,7 @@ fn caveats(check: &Results) -> Vec<String> {
 }
 
 /// Defines the terms, and lists each glossary under its title.
-fn definitions(check: &Results) -> Vec<Block> {
+fn definitions(check: &FamilyResults) -> Vec<Block> {
     let terms = check.terms.iter().map(Block::note);
     chain!(terms, check.glossaries.iter().map(glossary_block)).collect()
 }
@@ -368,7 +368,7 @@ fn glossary_block(glossary: &Glossary) -> Block {
 }
 
 /// Whether the terminal's table has a property without `--verbose`.
-fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
+fn is_shown(sentence: &Sentence, check: &FamilyResults, view: &CheckView) -> bool {
     let name = &sentence.property;
     if !view.properties.is_empty() {
         return view.properties.contains(name) || check.gate.requires(name);
@@ -391,7 +391,7 @@ fn is_shown(sentence: &Sentence, check: &Results, view: &CheckView) -> bool {
 }
 
 /// Returns the table of properties. The terminal has a shorter one by default.
-fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
+fn overview(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
     let table = |sentences: &[&Sentence]| {
         let table = PropertyTable::new(check, sentences);
         [
@@ -438,7 +438,7 @@ fn overview(check: &Results, view: &CheckView) -> Vec<Block> {
 }
 
 /// Returns a table that groups the profiles by their worst result. Many that pass are only counted.
-fn profile_table(check: &Results, profiles: &[&String]) -> Block {
+fn profile_table(check: &FamilyResults, profiles: &[&String]) -> Block {
     let results = profiles
         .iter()
         .map(|profile| (worst_result(check, profile), profile));
@@ -458,7 +458,7 @@ fn profile_table(check: &Results, profiles: &[&String]) -> Block {
 }
 
 /// Describes the worst result of a profile, apart from probes. A violation that fails the check is the worst.
-fn worst_result(check: &Results, profile: &str) -> String {
+fn worst_result(check: &FamilyResults, profile: &str) -> String {
     use isrlab_checker::Verdict::{Holds, Inconclusive, Violated};
 
     // Verdicts rise from `NotTested` through `Holds` and `Inconclusive` to `Violated`.
@@ -487,7 +487,7 @@ fn worst_result(check: &Results, profile: &str) -> String {
 }
 
 /// Says what was searched.
-fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
+fn extent(check: &FamilyResults, outcome: Outcome) -> Vec<Block> {
     let states: u64 = check
         .reports
         .iter()
@@ -510,7 +510,7 @@ fn extent(check: &Results, outcome: Outcome) -> Vec<Block> {
 }
 
 /// Lists the result of each property in each model.
-fn result_table(check: &Results, view: &CheckView) -> Block {
+fn result_table(check: &FamilyResults, view: &CheckView) -> Block {
     let table = TableBuilder::new("Single results", &check.matrix)
         .text("model", |result| result.model.clone())
         .text("property", |result| result.property.to_owned())
@@ -522,7 +522,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
             if result.comparison.is_changed() {
                 text += &format!("; {}", result.comparison);
             }
-            Cell {
+            TableCell {
                 mark: Some(mark(check, result)),
                 ..text.into()
             }
@@ -537,7 +537,7 @@ fn result_table(check: &Results, view: &CheckView) -> Block {
 }
 
 /// Shows the requested counterexamples.
-fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
+fn counterexample_texts(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
     let block = |result: &PropertyResult| {
         let text = counterexample_text(
             check.trace(result)?,
@@ -575,7 +575,7 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
 }
 
 /// Shows the counterexample of each profile to each property under each condition. The requested ones are open.
-fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
+fn counterexample_diagrams(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
     let first_of = |name: &String| {
         check
             .selected
@@ -607,7 +607,7 @@ fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
 }
 
 /// Shows the size and the coverage of each search. The terminal has them only with `--verbose`.
-fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
+fn searches(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
     let unexercised = check.unexercised.iter().map(|name| {
         Item::new(
             Mark::Inconclusive,
@@ -619,12 +619,12 @@ fn searches(check: &Results, view: &CheckView) -> Vec<Block> {
     let table = TableBuilder::new("State spaces", &check.reports)
         .text("model", |report| report.model.clone())
         .number("distinct states", |report| {
-            Cell::count(report.distinct_states)
+            TableCell::count(report.distinct_states)
         })
-        .number("transitions", |report| Cell::count(report.transitions))
+        .number("transitions", |report| TableCell::count(report.transitions))
         .text("search", |report| match &report.stopped {
-            None => Cell::from("complete"),
-            Some(reason) => Cell {
+            None => TableCell::from("complete"),
+            Some(reason) => TableCell {
                 mark: Some(Mark::Inconclusive),
                 ..format!("stopped: {}", reason.name()).into()
             },

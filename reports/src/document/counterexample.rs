@@ -5,7 +5,9 @@
 
 use std::cmp::Ordering;
 
-use isrlab_checker::trace::{COMMAND_MARK, Change, Step, Trace, Value, Variable, ViolatedProperty};
+use isrlab_checker::trace::{
+    COMMAND_MARK, Step, Trace, Value, Variable, VariableChange, ViolatedProperty,
+};
 use itertools::Itertools;
 use maud::{Markup, html};
 
@@ -71,7 +73,7 @@ pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
 
 /// Returns a line for each variable that `detail` asks for.
 fn variables(step: &Step, detail: Detail) -> Vec<String> {
-    let change = |change: &Change| match appended(change) {
+    let change = |change: &VariableChange| match appended(change) {
         Some(elements) => format!("{}: + {elements}", change.name),
         None => format!(
             "{}: {} → {}",
@@ -169,7 +171,7 @@ fn action_cells(trace: &Trace, step: &Step, columns: usize) -> Markup {
 }
 
 /// Returns the new elements of a list that only grew.
-fn appended(change: &Change) -> Option<String> {
+fn appended(change: &VariableChange) -> Option<String> {
     let before = elements(&change.before)?;
     let after = elements(&change.after)?;
     let added = after.strip_prefix(before)?;
@@ -185,7 +187,7 @@ fn elements(value: &Value) -> Option<&[Value]> {
 }
 
 /// Renders a change as `+ new elements` or as `old → new`.
-fn difference(change: &Change) -> Markup {
+fn difference(change: &VariableChange) -> Markup {
     match appended(change) {
         Some(added) => html! { ins { "+ " (added) } },
         None => {

@@ -9,7 +9,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
 use super::table::Column;
-use super::{Block, Cell, Document, Entry, Item, Mark, Section, Table, Verdict};
+use super::{Block, Document, Entry, Headline, Item, Mark, Section, Table, TableCell};
 use crate::explanation::Label;
 use crate::figure::{self, Figure};
 use crate::human::joined;
@@ -92,13 +92,13 @@ impl Document {
     /// Renders the verdict, the summary, the checks and the caveats as an HTML fragment.
     /// As in the terminal, the failures are next to the verdict.
     pub fn verdict_markup(&self) -> Markup {
-        let mark = self.verdict.as_ref().map_or(Mark::Unmarked, Verdict::mark);
+        let mark = self.verdict.as_ref().map_or(Mark::Unmarked, Headline::mark);
         let checks = self
             .checks
             .iter()
             .sorted_by_key(|entry| (entry.mark == Mark::Ok, entry.mark == Mark::Warning));
         let mut sentences = chain!(
-            self.verdict.as_ref().map(Verdict::to_string),
+            self.verdict.as_ref().map(Headline::to_string),
             self.summary.clone()
         );
 
@@ -357,7 +357,7 @@ impl Table {
 }
 
 /// Returns the CSS classes of a cell, or `None` if it needs none.
-fn cell_class(column: &Column, cell: &Cell) -> Option<&'static str> {
+fn cell_class(column: &Column, cell: &TableCell) -> Option<&'static str> {
     match (column.is_number, cell.text.as_str()) {
         (true, "0") => Some("num zero"),
         (true, _) => Some("num"),
@@ -385,7 +385,7 @@ impl Render for Table {
     }
 }
 
-impl Render for Cell {
+impl Render for TableCell {
     fn render(&self) -> Markup {
         html! {
             @if let Some(mark) = self.mark { (mark) " " }
@@ -414,7 +414,7 @@ mod tests {
         let text = TableBuilder::new("a \"b\"", [1200.5])
             .text("<x>", |_| "</td><img onerror=alert(1)>")
             .number("n", |&value| {
-                Cell::number(Some(value), |value| format!("{value} ms"))
+                TableCell::number(Some(value), |value| format!("{value} ms"))
             })
             .help("\"><script>")
             .build()

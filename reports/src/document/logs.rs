@@ -1,20 +1,20 @@
 //! Builds the report of `isrlab logs`, which shows the replication events in the log files of real brokers. The report
 //! names no cause, and gives no verdict of pass or fail.
 //!
-//! The crate `isrlab_logs` parses the log files, and this file only presents its [`History`] and [`Summary`].
+//! The crate `isrlab_logs` parses the log files, and this file only presents its [`LoggedHistory`] and [`Summary`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use isrlab_logs::{
-    Author, BrokerChange, Burst, Counts, History, Ids, Logs, Message, NO_LEADER, Name, Partition,
-    Period, Summary, Truncation, format_time,
+    Author, Ids, IsrChangeBurst, LinePattern, LoggedBrokerChange, LoggedHistory, LoggedTruncation,
+    Logs, NO_LEADER, Name, Partition, Period, ReplicaCounts, Summary, format_time,
 };
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
 
-use super::{Block, Cell, Document, Item, Mark, Section, TableBuilder, non_empty};
+use super::{Block, Document, Item, Mark, Section, TableBuilder, TableCell, non_empty};
 use crate::figure::observed;
 use crate::human::{count, counted, duration, listed, plural};
 
@@ -172,7 +172,7 @@ impl<'a> View<'a> {
             history,
             truncations,
         } = self.logs;
-        let Counts {
+        let ReplicaCounts {
             left,
             joined,
             proposed,
@@ -356,7 +356,7 @@ impl<'a> View<'a> {
 
     /// Returns sentences that count the places where the logs are incomplete or ambiguous.
     fn uncertainty_remarks(&self) -> Vec<String> {
-        let History {
+        let LoggedHistory {
             partitions,
             changes,
             ..
@@ -488,7 +488,7 @@ impl<'a> View<'a> {
                 .text("time", |change| self.time(change.time_ms))
                 .text("operation", |change| change.operation.clone())
                 .number("partitions", |change| {
-                    Cell::count(u64::from(change.partitions))
+                    TableCell::count(u64::from(change.partitions))
                 });
         })
     }
@@ -556,7 +556,7 @@ impl<'a> View<'a> {
                     });
                 // Clear the values of the column "slowest return", which hides it. The table by follower already shows
                 // it.
-                add_counts(table, |row| Counts {
+                add_counts(table, |row| ReplicaCounts {
                     absence_ms_max: None,
                     ..row.counts
                 });
@@ -576,7 +576,7 @@ impl<'a> View<'a> {
         )
     }
 
-    /// Tabulates each [`Burst`]: a series of ISR removals, or of ISR additions, that are at most a second apart.
+    /// Tabulates each [`IsrChangeBurst`]: a series of ISR removals, or of ISR additions, that are at most a second apart.
     fn together(&self) -> Section {
         let title = "ISR changes that came together (at most 1 s apart), the largest first";
 
@@ -602,9 +602,9 @@ impl<'a> View<'a> {
                         .map(|(id, times)| format!("{id} ({}×)", count(*times)))
                         .join(", ")
                 })
-                .number("partitions", |row| Cell::count(row.partitions))
+                .number("partitions", |row| TableCell::count(row.partitions))
                 .number("ISR is only the leader in", |row| {
-                    Cell::count(row.leader_alone)
+                    TableCell::count(row.leader_alone)
                 })
                 .help("The partitions whose new ISR has only the leader.")
                 .remove_zero_columns();
@@ -639,7 +639,7 @@ impl<'a> View<'a> {
                         };
                         broker(row.to) + kind
                     })
-                    .number("count", |row| Cell::count(row.count))
+                    .number("count", |row| TableCell::count(row.count))
                     .text("partitions", |row| names(&row.partitions));
             },
         )
@@ -651,11 +651,11 @@ impl<'a> View<'a> {
         let rows = self.logs.truncations.iter().sorted_by_key(|truncation| {
             Reverse((is_below_high_watermark(truncation), truncation.records))
         });
-        let number = |value: Option<i64>| Cell {
+        let number = |value: Option<i64>| TableCell {
             value: value.map(|value| value as f64),
             ..or_unknown(value).into()
         };
-        let remark = |row: &&Truncation| {
+        let remark = |row: &&LoggedTruncation| {
             let leader = (row.was_leader == Some(true)).then(|| "previous leader".to_owned());
             let below = row
                 .high_watermark
@@ -695,7 +695,7 @@ impl<'a> View<'a> {
     }
 
     /// Lists the latest events of one broker with their times, and only counts the earlier ones.
-    fn broker_events(&self, changes: &[&BrokerChange]) -> String {
+    fn broker_events(&self, changes: &[&LoggedBrokerChange]) -> String {
         let (earlier, latest) = changes.split_at(changes.len().saturating_sub(self.rows_max));
         let counts: BTreeMap<_, _> = earlier
             .iter()
@@ -754,7 +754,7 @@ impl<'a> View<'a> {
     }
 
     /// Describes a group of similar log lines, and quotes its text.
-    fn message(&self, group: &Message) -> Item {
+    fn message(&self, group: &LinePattern) -> Item {
         let mut parts = vec![format!(
             "{}× {}",
             count(group.count),
@@ -839,36 +839,36 @@ fn rounded_duration(ms: i64) -> String {
 
 /// Whether a truncation went below the high watermark. The field `high_watermark` is set only if Kafka logged a warning
 /// about that.
-fn is_below_high_watermark(truncation: &Truncation) -> bool {
+fn is_below_high_watermark(truncation: &LoggedTruncation) -> bool {
     truncation.high_watermark.is_some()
 }
 
 /// Names the ISR changes of a burst, such as `proposed removal`.
-fn kind_of_burst(burst: &Burst) -> String {
+fn kind_of_burst(burst: &IsrChangeBurst) -> String {
     let change = if burst.is_expansion {
         "addition"
     } else {
         "removal"
     };
     match burst.status {
-        isrlab_logs::Status::Proposed => format!("proposed {change}"),
-        isrlab_logs::Status::Refused => format!("refused {change}"),
+        isrlab_logs::IsrChangeStatus::Proposed => format!("proposed {change}"),
+        isrlab_logs::IsrChangeStatus::Refused => format!("refused {change}"),
         _ => change.to_owned(),
     }
 }
 
 /// Adds the columns with the counts of ISR changes, and the longest time until a removed replica rejoined. Omits a
 /// column that is 0 in every row.
-fn add_counts<R>(table: &mut TableBuilder<R>, counts: impl Fn(&R) -> Counts) {
+fn add_counts<R>(table: &mut TableBuilder<R>, counts: impl Fn(&R) -> ReplicaCounts) {
     let help =
         "The longest time from a removal to the return. Replicas that did not return do not count.";
     table
-        .number("left", |row| Cell::count(counts(row).left))
-        .number("joined", |row| Cell::count(counts(row).joined))
-        .number("proposed", |row| Cell::count(counts(row).proposed))
-        .number("refused", |row| Cell::count(counts(row).refused))
+        .number("left", |row| TableCell::count(counts(row).left))
+        .number("joined", |row| TableCell::count(counts(row).joined))
+        .number("proposed", |row| TableCell::count(counts(row).proposed))
+        .number("refused", |row| TableCell::count(counts(row).refused))
         .number("slowest return", |row| {
-            Cell::number(counts(row).absence_ms_max.map(|ms| ms as f64), duration)
+            TableCell::number(counts(row).absence_ms_max.map(|ms| ms as f64), duration)
         })
         .help(help)
         .remove_zero_columns();

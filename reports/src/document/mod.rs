@@ -1,7 +1,7 @@
 //! Turns the results of a command into a [`Document`], which renders as terminal text ([`Document::text`]), HTML
 //! ([`Document::page`]) or JSON ([`Document::json`]).
 //!
-//! A document has a title, [`Section`]s, an entry for each check, and a [`Verdict`]. The terminal shows them in that
+//! A document has a title, [`Section`]s, an entry for each check, and a [`Headline`]. The terminal shows them in that
 //! order, but the page starts with the verdict and the checks. A section is a list of *blocks*, such as paragraphs and tables.
 //! A block can be limited to the terminal, to `--verbose`, or to the *page*, which is the HTML file.
 //!
@@ -30,9 +30,9 @@ use maud::{Markup, html};
 pub use runs::{replay, reproduction, search, sweep};
 use serde_json::Value;
 pub use shrink::shrink;
-use table::{Cell, Table, TableBuilder};
+use table::{Table, TableBuilder, TableCell};
 use verdict::Entry;
-pub use verdict::{Mark, Verdict};
+pub use verdict::{Headline, Mark};
 
 /// The results of one command, independent of the output format.
 #[derive(Default)]
@@ -56,7 +56,7 @@ pub struct Document {
     /// The checks that held, and then the others.
     checks: Vec<Entry>,
     /// `None` for `logs`, which judges nothing.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<Headline>,
     /// The path of the page, if it was written.
     pub report: Option<PathBuf>,
     /// The notes on the input, such as an ignored setting. The terminal already has them on standard error.
@@ -219,15 +219,15 @@ impl Block {
 
     /// Lays out a scenario's text. Its bullets and steps form lists, and each other paragraph becomes a `block`.
     fn prose(paragraphs: &[&str], block: fn(String) -> Block) -> Vec<Self> {
-        use crate::prose::{Kind, parts};
+        use crate::prose::{ProseKind, parts};
 
         let parts = parts(paragraphs);
         let chunks =
-            parts.chunk_by(|one, next| one.kind == next.kind && one.kind != Kind::Paragraph);
+            parts.chunk_by(|one, next| one.kind == next.kind && one.kind != ProseKind::Paragraph);
         let blocks = chunks.map(|chunk| {
             let entries = html! { @for entry in chunk { li { (html::inline(entry.content())) } } };
             let markup = match chunk {
-                [first, ..] if first.kind == Kind::Bullet => html! { ul { (entries) } },
+                [first, ..] if first.kind == ProseKind::Bullet => html! { ul { (entries) } },
                 [first, _, ..] => html! { ol start=[first.number()] { (entries) } },
                 // A single step is no list.
                 _ => return block(chunk[0].text.clone()),
@@ -291,7 +291,7 @@ impl Document {
     /// Returns `data`, with the verdict, the summary, the notes and the terminal text.
     pub fn json(&self) -> Value {
         let mut data = self.data.clone();
-        data["verdict"] = self.verdict.as_ref().map(Verdict::to_string).into();
+        data["verdict"] = self.verdict.as_ref().map(Headline::to_string).into();
         data["summary"] = self.summary.clone().into();
         data["notes"] = self.notes.clone().into();
         data["text"] = self.text().into();
@@ -306,7 +306,7 @@ impl Document {
             .as_ref()
             .is_some_and(|verdict| verdict.outcome != outcome)
         {
-            self.verdict = Some(Verdict::new(outcome, ""));
+            self.verdict = Some(Headline::new(outcome, ""));
         }
     }
 

@@ -13,7 +13,7 @@
 //! A row then has a line for each group of profiles with the same results. See [`Layout`].
 
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_models::check::{Cell, ProfileResult, Results, Sentence};
+use isrlab_models::check::{FamilyResults, ProfileResult, PropertyResult, Sentence};
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use textwrap::Options;
@@ -88,12 +88,12 @@ struct Row {
 struct Entry {
     mark: Option<Mark>,
     text: String,
-    /// The index in [`Results::matrix`] of the result whose counterexample the entry links to.
+    /// The index in [`FamilyResults::matrix`] of the result whose counterexample the entry links to.
     counterexample: Option<usize>,
 }
 
 /// Returns the symbol for the result of one property in one model.
-pub(crate) fn mark(check: &Results, cell: &Cell) -> Mark {
+pub(crate) fn mark(check: &FamilyResults, cell: &PropertyResult) -> Mark {
     match cell.verdict {
         Verdict::Holds => Mark::Ok,
         Verdict::Violated if check.is_warning(cell) => Mark::Warning,
@@ -104,7 +104,12 @@ pub(crate) fn mark(check: &Results, cell: &Cell) -> Mark {
 
 impl Entry {
     /// Looks up the result of a property under one profile and condition.
-    fn new(check: &Results, sentence: &Sentence, profile: &str, condition: Option<&str>) -> Self {
+    fn new(
+        check: &FamilyResults,
+        sentence: &Sentence,
+        profile: &str,
+        condition: Option<&str>,
+    ) -> Self {
         let is_wanted = |result: &&ProfileResult| {
             result.profile == profile && result.condition.as_deref() == condition
         };
@@ -169,7 +174,7 @@ impl Row {
 
 /// The profiles and conditions that a table covers. It builds the titles and rows from them.
 struct Dimensions<'a> {
-    check: &'a Results,
+    check: &'a FamilyResults,
     profiles: Vec<&'a str>,
     /// The names of the conditions, or one `None` if the check has no conditions.
     conditions: Vec<Option<&'a str>>,
@@ -287,7 +292,7 @@ impl Dimensions<'_> {
 
 impl PropertyTable {
     /// Builds a table with a row for each of the `sentences`.
-    pub(crate) fn new(check: &Results, sentences: &[&Sentence]) -> Self {
+    pub(crate) fn new(check: &FamilyResults, sentences: &[&Sentence]) -> Self {
         let results = || sentences.iter().flat_map(|sentence| &sentence.results);
         let dimensions = Dimensions {
             check,

@@ -5,7 +5,7 @@ use isrlab_runner::{ExitCode, Outcome, quoted};
 use itertools::{Itertools, chain};
 use serde_json::json;
 
-use super::{Block, Document, Section, Verdict};
+use super::{Block, Document, Headline, Section};
 use crate::human::{count, counted, duration};
 use crate::story::ShrunkFiles;
 
@@ -23,11 +23,11 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         ),
         summary: chain!([format!("{}.", story.headline)], remarks(shrunk)).collect(),
         verdict: Some(match code {
-            ExitCode::Held => Verdict::new(
+            ExitCode::Held => Headline::new(
                 Outcome::Passed,
                 "isrlab minimised the scenario, and kept its failure",
             ),
-            _ => Verdict::new(Outcome::Incomplete, "the search was interrupted"),
+            _ => Headline::new(Outcome::Incomplete, "the search was interrupted"),
         }),
         sections: vec![
             Section::new(

@@ -23,12 +23,12 @@ pub(crate) struct Column {
     pub help: String,
     /// Whether the cells are numbers, which are right-aligned.
     pub is_number: bool,
-    pub cells: Vec<Cell>,
+    pub cells: Vec<TableCell>,
 }
 
 /// The content of one row in one column.
 #[derive(Clone, Default, PartialEq)]
-pub(crate) struct Cell {
+pub(crate) struct TableCell {
     pub text: String,
     /// A second line, shown only in HTML.
     pub subtext: String,
@@ -38,19 +38,19 @@ pub(crate) struct Cell {
     pub mark: Option<Mark>,
 }
 
-impl<T: Into<String>> From<T> for Cell {
+impl<T: Into<String>> From<T> for TableCell {
     fn from(text: T) -> Self {
-        Cell {
+        TableCell {
             text: text.into(),
-            ..Cell::default()
+            ..TableCell::default()
         }
     }
 }
 
-impl Cell {
+impl TableCell {
     /// Shows `value` in the given format, or a dash for `None`.
     pub(crate) fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
-        Cell {
+        TableCell {
             value,
             ..value.map_or("–".into(), format).into()
         }
@@ -63,7 +63,7 @@ impl Cell {
 
     /// Shows a count with separators, such as `1,200`.
     pub(crate) fn count(count: impl AsPrimitive<f64>) -> Self {
-        Cell::number(Some(count.as_()), human::count)
+        TableCell::number(Some(count.as_()), human::count)
     }
 }
 
@@ -91,7 +91,11 @@ impl<R> TableBuilder<R> {
     }
 
     /// Adds a column of text.
-    pub(crate) fn text<C: Into<Cell>>(&mut self, title: &str, cell: impl Fn(&R) -> C) -> &mut Self {
+    pub(crate) fn text<C: Into<TableCell>>(
+        &mut self,
+        title: &str,
+        cell: impl Fn(&R) -> C,
+    ) -> &mut Self {
         let cells = self.rows.iter().map(|row| cell(row).into()).collect();
         self.table.columns.push(Column {
             title: title.into(),
@@ -103,7 +107,7 @@ impl<R> TableBuilder<R> {
     }
 
     /// Adds a column of numbers.
-    pub(crate) fn number(&mut self, title: &str, cell: impl Fn(&R) -> Cell) -> &mut Self {
+    pub(crate) fn number(&mut self, title: &str, cell: impl Fn(&R) -> TableCell) -> &mut Self {
         self.text(title, cell).last_column().is_number = true;
         self
     }
@@ -120,7 +124,7 @@ impl<R> TableBuilder<R> {
 
     /// Removes the number columns that are 0 or empty in every row.
     pub(crate) fn remove_zero_columns(&mut self) {
-        let is_set = |cell: &Cell| cell.value.is_some_and(|value| value != 0.0);
+        let is_set = |cell: &TableCell| cell.value.is_some_and(|value| value != 0.0);
         self.table
             .columns
             .retain(|column| !column.is_number || column.cells.iter().any(is_set));
@@ -141,8 +145,8 @@ mod tests {
         let mut builder = TableBuilder::new("", [(1, None), (0, Some(0.0))]);
         builder
             .text("x", |_| "x")
-            .number("a", |&(count, _)| Cell::count(count));
-        builder.number("b", |&(_, zero)| Cell::number(zero, human::count));
+            .number("a", |&(count, _)| TableCell::count(count));
+        builder.number("b", |&(_, zero)| TableCell::number(zero, human::count));
         builder.remove_zero_columns();
         assert_eq!(builder.table.columns[1].title, "a");
         assert_eq!(

@@ -354,7 +354,7 @@ pub(super) fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Cell, TableBuilder};
+    use super::super::{TableBuilder, TableCell};
     use super::*;
 
     #[test]
@@ -362,7 +362,7 @@ mod tests {
         let mut builder = TableBuilder::new("", [("pre-4485", 6), ("é", 12)]);
         builder
             .text("criterion", |&(name, _)| name)
-            .number("UnderReplicated", |&(_, count)| Cell::count(count));
+            .number("UnderReplicated", |&(_, count)| TableCell::count(count));
         let wanted = "                Under\ncriterion  Replicated\n─────────  ──────────\npre-4485            6\n\
                       é                  12\n";
         assert_eq!(table(&builder.table), wanted);
@@ -374,7 +374,7 @@ mod tests {
         let mut builder = TableBuilder::new("", [()]);
         builder.text("profile", |_| name);
         for index in 0..7 {
-            builder.number(&format!("n{index}"), |_| Cell::count(1_000_000));
+            builder.number(&format!("n{index}"), |_| TableCell::count(1_000_000));
         }
         assert!(table(&builder.table).contains(name));
     }
@@ -387,7 +387,7 @@ mod tests {
                 .text("version", |_| "kafka-4.4")
                 .text("cause", |_| "word ".repeat(40) + &"#".repeat(120));
             for index in 0..numbers {
-                builder.number(&format!("n{index}"), |_| Cell::count(1_000_000));
+                builder.number(&format!("n{index}"), |_| TableCell::count(1_000_000));
             }
             table(&builder.table)
         };

@@ -1,4 +1,4 @@
-//! The end of a result: an [`Entry`] for each check, and then the [`Verdict`].
+//! The end of a result: an [`Entry`] for each check, and then the [`Headline`].
 //!
 //! ```text
 //! ✓ 23 guarantees of Kafka held (5 others were not tested)
@@ -92,7 +92,7 @@ impl Entry {
 
 /// The result of a command in one line, such as `Failed: 1 expectation.` Its first word follows from the exit code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct Headline {
     /// The worst outcome of the command's checks.
     pub outcome: Outcome,
     /// The number of warnings. Only a pass shows it.
@@ -103,7 +103,7 @@ pub struct Verdict {
     pub(super) remarks: Vec<String>,
 }
 
-impl Verdict {
+impl Headline {
     /// Creates a verdict without warnings. `reason` may be empty.
     pub(super) fn new(outcome: Outcome, reason: impl Into<String>) -> Self {
         let reason = match outcome {
@@ -111,7 +111,7 @@ impl Verdict {
             Outcome::NothingRan => "nothing ran".to_owned(),
             _ => reason.into(),
         };
-        Verdict {
+        Headline {
             outcome,
             warnings: 0,
             reason,
@@ -137,7 +137,7 @@ impl Verdict {
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for Headline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.word())?;
         let has_warnings = self.warnings > 0 && self.mark() == Mark::Ok;

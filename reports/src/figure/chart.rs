@@ -1,7 +1,7 @@
 //! Draws a [`Figure`] as SVG. This is the only file that uses the plotting library kuva.
 //!
 //! A `Sheet` is filled from top to bottom: the title, the legend, the panels and the caption. kuva draws the axes and
-//! the data of each [`Row`], and this file places all other text.
+//! the data of each [`FigureRow`], and this file places all other text.
 //!
 //! Lengths are in pixels (1/96 inch), and y grows downwards. Text widths are estimates, because no font is measured.
 
@@ -19,8 +19,8 @@ use kuva::render::render::{Primitive, Scene, TextAnchor, render_legend_at, rende
 use serde::Serialize;
 
 use super::model::{
-    ALL, ColourBar, Data, ErrorBar, Figure, GREY, INK, Marker, Panel, Point, Row, Series, Span,
-    by_start, extent,
+    ALL, ColourBar, Data, ErrorBar, Extent, Figure, FigureRow, GREY, INK, Marker, Panel, Point,
+    Series, by_start, extent,
 };
 use super::reduce::{BandPoint, clipped, envelope};
 use super::scale::Scale;
@@ -80,7 +80,7 @@ pub struct Drawing {
     left: f64,
     right: f64,
     /// The values at the ends of the x axis.
-    range: Span,
+    range: Extent,
 }
 
 /// Returns the colour of a heat map for a fraction from 0 to 1.
@@ -101,7 +101,7 @@ impl Figure {
     /// Draws the part of the figure whose x is within `range`, or the whole figure if that part is empty.
     ///
     /// `width` is in pixels, and is clamped to the range from 320 to 4,000.
-    pub fn draw(&self, width: f64, range: Span) -> Drawing {
+    pub fn draw(&self, width: f64, range: Extent) -> Drawing {
         self.draw_in_columns(self.columns, width, range)
     }
 
@@ -112,7 +112,7 @@ impl Figure {
         self.draw_in_columns(self.columns.max(columns), width, ALL)
     }
 
-    fn draw_in_columns(&self, columns_max: usize, width: f64, range: Span) -> Drawing {
+    fn draw_in_columns(&self, columns_max: usize, width: f64, range: Extent) -> Drawing {
         let width = width.clamp(WIDTH_MIN, WIDTH_MAX);
         let columns = if width < COLUMNS_WIDTH_MIN {
             1
@@ -148,7 +148,7 @@ impl Figure {
     }
 
     /// Returns the part of the x axis within a range, or the whole axis if that part is empty.
-    fn visible_range(&self, (from, to): Span) -> Span {
+    fn visible_range(&self, (from, to): Extent) -> Extent {
         let (first, last) = self.x_range;
         let from = from.max(first);
         let to = to.min(last);
@@ -223,9 +223,9 @@ struct Sheet<'a> {
     scene: Scene,
     figure: &'a Figure,
     /// Each row with the range of its visible values.
-    extents: Vec<(&'a Row, Span)>,
+    extents: Vec<(&'a FigureRow, Extent)>,
     /// The visible range of x, in data units.
-    x_range: Span,
+    x_range: Extent,
     /// The number of panels side by side.
     columns: usize,
     /// The left edge of the current panel.
@@ -246,7 +246,7 @@ struct Sheet<'a> {
 
 impl<'a> Sheet<'a> {
     /// Creates an empty sheet for the part of a figure within the range `x`.
-    fn new(figure: &'a Figure, width: f64, columns: usize, x: Span) -> Self {
+    fn new(figure: &'a Figure, width: f64, columns: usize, x: Extent) -> Self {
         Sheet {
             scene: Scene::new(width, 0.0),
             figure,
@@ -338,11 +338,11 @@ impl Sheet<'_> {
     }
 
     /// Clips `spans` to the visible range of x, and widens each span to at least a pixel. Spans that touch are merged.
-    fn visible(&self, spans: &[Span]) -> Vec<Span> {
+    fn visible(&self, spans: &[Extent]) -> Vec<Extent> {
         let (from, to) = self.x_range;
         let pixel = (to - from) / self.plot_width();
 
-        let mut merged: Vec<Span> = Vec::new();
+        let mut merged: Vec<Extent> = Vec::new();
         for &(start, end) in spans
             .iter()
             .filter(|&&(start, end)| end >= from && start <= to)
@@ -358,7 +358,7 @@ impl Sheet<'_> {
     }
 
     /// Returns the range of a row's y axis, in data units. Rows with the same title get the same range.
-    fn y_range(&self, row: &Row) -> Span {
+    fn y_range(&self, row: &FigureRow) -> Extent {
         if let Scale::Named(lanes) = &row.y {
             return (-0.5, lanes.len() as f64 - 0.5);
         }
@@ -491,7 +491,7 @@ impl Sheet<'_> {
 
     /// Writes the values into the cells of a heat map, and frames the cell that has the scenario's original settings.
     /// The values are written only if they fit into their cells in all panels. `height` is the height of one cell.
-    fn cell_marks(&mut self, row: &Row, height: f64) {
+    fn cell_marks(&mut self, row: &FigureRow, height: f64) {
         let width = self.x_of(1.0) - self.x_of(0.0);
         let is_too_long = |series: &Series| match &series.data {
             // The numbers have a font of 90 % of the normal size.
@@ -542,7 +542,7 @@ impl Sheet<'_> {
 
     /// Writes each [`Data::Label`] of a row to the right of the range of x that it describes, or else to the left. A
     /// label that fits on neither side is omitted. `height` is the height of one lane (one name on the y axis).
-    fn lane_labels(&mut self, row: &Row, height: f64) {
+    fn lane_labels(&mut self, row: &FigureRow, height: f64) {
         for series in &row.series {
             let Data::Label { beside, lane, text } = &series.data else {
                 continue;
@@ -766,7 +766,7 @@ impl Sheet<'_> {
     }
 
     /// Draws one row with its title and labels. `faults` are shaded behind its data.
-    fn row(&mut self, row: &Row, faults: &[Series], x_labels: XLabels) {
+    fn row(&mut self, row: &FigureRow, faults: &[Series], x_labels: XLabels) {
         let range = self.y_range(row);
         self.row_title(row, range);
 
@@ -801,7 +801,7 @@ impl Sheet<'_> {
     }
 
     /// Writes the title of a row. If the peak lies above the range of the y axis, the title gives its value.
-    fn row_title(&mut self, row: &Row, (_, axis_max): Span) {
+    fn row_title(&mut self, row: &FigureRow, (_, axis_max): Extent) {
         let mut title = format!("{}{}", row.title, row.note);
         if !title.is_empty() && row.cap.is_finite() {
             let (_, peak) = row.extent(self.x_range);
@@ -816,7 +816,13 @@ impl Sheet<'_> {
     }
 
     /// Lets kuva draw a row, from back to front: faults, grid lines and data. `range` is the range of the y axis.
-    fn axes_and_data(&mut self, row: &Row, faults: &[Series], range: Span, x_labels: XLabels) {
+    fn axes_and_data(
+        &mut self,
+        row: &FigureRow,
+        faults: &[Series],
+        range: Extent,
+        x_labels: XLabels,
+    ) {
         let (from, to) = self.x_range;
         let y_ends = y_axis_ends(row, range);
         let (ticks, labels): (Vec<f64>, Vec<String>) =
@@ -852,7 +858,7 @@ impl Sheet<'_> {
     }
 
     /// Returns kuva's layout for a row. The layout's margins move the plot to the current position on the sheet.
-    fn layout(&self, row: &Row, (low, high): Span, y_labels: &[String]) -> Layout {
+    fn layout(&self, row: &FigureRow, (low, high): Extent, y_labels: &[String]) -> Layout {
         let top = self.cursor_y;
         let (from, to) = self.x_range;
         let (step, format) = self
@@ -907,7 +913,7 @@ impl Sheet<'_> {
     }
 
     /// Writes the highest visible value of a row's lines above its point.
-    fn label_peak(&mut self, row: &Row, (low, high): Span) {
+    fn label_peak(&mut self, row: &FigureRow, (low, high): Extent) {
         let parts = row.series.iter().flat_map(|series| match &series.data {
             Data::Line { parts, .. } => parts.as_slice(),
             _ => &[],
@@ -934,15 +940,15 @@ impl Sheet<'_> {
     fn series_plots(
         &mut self,
         Series { colour, data, .. }: &Series,
-        row: &Row,
-        (low, high): Span,
+        row: &FigureRow,
+        (low, high): Extent,
     ) -> Vec<Plot> {
         let (from, to) = self.x_range;
         let pixel_width = (to - from) / self.plot_width();
         let pixel_height = (high - low) / row.height;
         let pixel = (pixel_width, pixel_height);
         let y = |value: f64| row.y.position(value).max(low).min(high);
-        let rectangle = |(left, right): Span, (bottom, top): Span| {
+        let rectangle = |(left, right): Extent, (bottom, top): Extent| {
             let edge = |x| BandPoint {
                 x,
                 low: y(bottom),
@@ -1016,7 +1022,7 @@ impl Sheet<'_> {
 }
 
 /// Returns the positions of the bottom and the top of a y axis that shows this range of values.
-fn y_axis_ends(row: &Row, (min, max): Span) -> Span {
+fn y_axis_ends(row: &FigureRow, (min, max): Extent) -> Extent {
     let low = row.y.position(min);
     let high = row.y.position(max);
     if matches!(row.y, Scale::Named(_)) {

@@ -9,7 +9,7 @@ use isrlab_protocol::node::BrokerChangeKind::{
 use isrlab_sim::event::Change;
 use itertools::{Itertools, chain};
 
-use super::model::{Span, spans_where};
+use super::model::{Extent, spans_where};
 use crate::human::ms;
 use crate::run_log::{PartitionHistory, RunDetails, observed};
 
@@ -43,7 +43,7 @@ const LOGGED_STATES: [State; 2] = [
 ];
 
 /// Returns the periods in which a simulated broker was in any of the states.
-pub(super) fn simulated(run: &RunDetails, broker: i32, states: &[State]) -> Vec<Span> {
+pub(super) fn simulated(run: &RunDetails, broker: i32, states: &[State]) -> Vec<Extent> {
     let changes = run
         .log
         .changes
@@ -62,7 +62,7 @@ pub(super) fn logged(
     slot: usize,
     broker: i32,
     end: f64,
-) -> Vec<Span> {
+) -> Vec<Extent> {
     let own = logs
         .history
         .brokers
@@ -91,7 +91,7 @@ fn changes_to<T: PartialEq>(steps: &[(u64, T)], value: T) -> impl Iterator<Item 
 }
 
 /// Returns the periods up to `end` in which any of the states lasted. `changes` are one broker's, in order of time.
-fn periods(changes: &[(u64, BrokerChangeKind)], states: &[State], end: f64) -> Vec<Span> {
+fn periods(changes: &[(u64, BrokerChangeKind)], states: &[State], end: f64) -> Vec<Extent> {
     let mut current: Vec<State> = Vec::new();
     let mut is_down_from = Vec::new();
     for &(at, kind) in changes.iter().take_while(|(at, _)| ms(*at) <= end) {
@@ -103,7 +103,7 @@ fn periods(changes: &[(u64, BrokerChangeKind)], states: &[State], end: f64) -> V
 }
 
 /// Returns the parts of `spans` outside all `gaps`. In both lists the spans are in order, and do not overlap.
-pub(super) fn without(spans: Vec<Span>, gaps: &[Span]) -> Vec<Span> {
+pub(super) fn without(spans: Vec<Extent>, gaps: &[Extent]) -> Vec<Extent> {
     let mut parts = Vec::new();
     for (mut from, to) in spans {
         let later = &gaps[gaps.partition_point(|&(_, end)| end <= from)..];

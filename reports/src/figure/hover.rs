@@ -7,7 +7,7 @@
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::model::{Data, Figure, Point, Row, Series, Span};
+use super::model::{Data, Extent, Figure, FigureRow, Point, Series};
 use super::reduce::clipped;
 use super::scale::Scale;
 use crate::grid::LOG_SCALE;
@@ -24,7 +24,7 @@ pub(crate) struct Tip([i32; 4], String);
 
 /// A vertical slice of a row that has one tip.
 struct Column {
-    x: Span,
+    x: Extent,
     /// The first line of the tip.
     heading: String,
     /// The x at which lines are read; `None` to report their range in the whole column.
@@ -77,7 +77,7 @@ impl Figure {
     }
 
     /// Creates a tip that is at least one part wide. `top` and `bottom` are fractions of the row's height.
-    fn tip(&self, (from, to): Span, (top, bottom): Span, text: String) -> Tip {
+    fn tip(&self, (from, to): Extent, (top, bottom): Extent, text: String) -> Tip {
         let left = self.part(from);
         let right = self.part(to).max(left + 1);
         let y_part = |fraction: f64| (PARTS * fraction).round() as i32;
@@ -85,7 +85,7 @@ impl Figure {
     }
 
     /// Describes the bars of a lane, or a square of a heat map.
-    fn lane_tips(&self, row: &Row, lanes: usize, series: &Series) -> Vec<Tip> {
+    fn lane_tips(&self, row: &FigureRow, lanes: usize, series: &Series) -> Vec<Tip> {
         let height = |lane: f64| (lane / lanes as f64, (lane + 1.0) / lanes as f64);
 
         match &series.data {
@@ -152,7 +152,7 @@ impl Figure {
         let edges = (0..).map(|index| first + f64::from(index) * step);
         let ranges = edges
             .tuple_windows()
-            .take_while(|&(from, _): &Span| from < last);
+            .take_while(|&(from, _): &Extent| from < last);
         ranges
             .map(|(from, to)| Column {
                 x: (from, to),
@@ -163,7 +163,7 @@ impl Figure {
     }
 
     /// Returns a tip for each column, with a line of text for each series that has values there.
-    fn column_tips(&self, row: &Row) -> Vec<Tip> {
+    fn column_tips(&self, row: &FigureRow) -> Vec<Tip> {
         // Points beside a line only mark it.
         let is_line = |series: &Series| matches!(series.data, Data::Line { .. });
         let has_lines = row.series.iter().any(is_line);
@@ -189,7 +189,7 @@ impl Figure {
 }
 
 /// Returns the points of a line within a range of x, beginning with the one in effect at its start.
-fn samples(line: &[Point], (from, to): Span) -> &[Point] {
+fn samples(line: &[Point], (from, to): Extent) -> &[Point] {
     let later = line.partition_point(|&(x, _)| x <= from);
     if later == line.len() {
         return &[];
@@ -198,7 +198,7 @@ fn samples(line: &[Point], (from, to): Span) -> &[Point] {
 }
 
 /// Formats a range as `5 to 9`, or as one value if both ends have the same label.
-fn range(scale: &Scale, (low, high): Span) -> String {
+fn range(scale: &Scale, (low, high): Extent) -> String {
     [low, high]
         .map(|value| scale.label(value))
         .iter()
@@ -223,7 +223,7 @@ mod tests {
         let figure = Figure {
             x_range: (0.0, 1e5),
             panels: vec![Panel {
-                rows: vec![Row::new("", Scale::Count, [line])],
+                rows: vec![FigureRow::new("", Scale::Count, [line])],
                 ..Panel::default()
             }],
             ..Figure::default()

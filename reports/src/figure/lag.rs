@@ -10,7 +10,7 @@ use isrlab_protocol::properties::lag::BACKLOG;
 use isrlab_sim::summary::{LagCounts, ReaderSummary};
 use itertools::{Itertools, chain};
 
-use super::model::{BEHIND, BLUE, Figure, Row, Series, VERMILION, steps};
+use super::model::{BEHIND, BLUE, Figure, FigureRow, Series, VERMILION, steps};
 use super::replay::{self, BY_NAME, STYLES};
 use super::scale::Scale;
 use crate::human::{count, ms};
@@ -60,7 +60,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
 
 /// Builds a row with the backlog of the first reader, and the lag that its recommended formula reports.
 /// Returns `None` if the run has no reader.
-pub(super) fn first_reader(run: &RunDetails) -> Option<Row> {
+pub(super) fn first_reader(run: &RunDetails) -> Option<FigureRow> {
     let lag = run.log.series.lags.first()?;
     let mut lines = rows(lag, run)?.into_iter().next()?.series.into_iter();
 
@@ -73,7 +73,11 @@ pub(super) fn first_reader(run: &RunDetails) -> Option<Row> {
         colour: BLUE.into(),
         ..line
     });
-    Some(Row::new("", Scale::Count, chain!([backlog], reported)))
+    Some(FigureRow::new(
+        "",
+        Scale::Count,
+        chain!([backlog], reported),
+    ))
 }
 
 /// Returns the formulas to draw. The recommended one is first, so its solid line is below the others.
@@ -98,7 +102,7 @@ fn last_lags(reader: &ReaderSummary) -> String {
 }
 
 /// Builds the rows of one reader: backlog and lags, their errors, and the worst partitions if it has several.
-fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
+fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<FigureRow>> {
     let reader = run.end_of_load().lag.readers.get(&lag.actor)?;
 
     // Downsampling keeps different points for each formula, so the backlog is drawn from those of all.
@@ -124,9 +128,9 @@ fn rows(lag: &LagSeries, run: &RunDetails) -> Option<Vec<Row>> {
         1 => String::new(),
         _ => format!(" of {}", lag.actor),
     };
-    let row = |title: String, height, series: Vec<Series>| Row {
+    let row = |title: String, height, series: Vec<Series>| FigureRow {
         height,
-        ..Row::new(&format!("{title}, records"), Scale::Count, series)
+        ..FigureRow::new(&format!("{title}, records"), Scale::Count, series)
     };
 
     let lags = chain!([backlog], lines(|point| Some(point.reported? as f64)));

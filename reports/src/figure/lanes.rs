@@ -7,7 +7,9 @@
 use isrlab_sim::history::LostRecords;
 
 use super::downtime::without;
-use super::model::{Data, GREY, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
+use super::model::{
+    Data, Extent, FigureRow, GREY, INK, Marker, PALE_BLUE, RED, Series, spans_where,
+};
 use super::scale::Scale;
 use crate::human::{self, ms};
 use crate::run_log::PartitionHistory;
@@ -30,7 +32,13 @@ const LEADER_BAR: f64 = 0.16;
 const MARKER_OFFSET: f64 = 0.25;
 
 /// Fills a lane during `spans`. `height` is a fraction of the lane.
-pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
+pub(crate) fn bars(
+    name: &str,
+    colour: &str,
+    lane: usize,
+    height: f64,
+    spans: Vec<Extent>,
+) -> Series {
     let middle = lane as f64;
     Series::new(
         name,
@@ -46,10 +54,10 @@ pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Ve
 pub(crate) fn lanes(
     brokers: &[i32],
     history: &PartitionHistory,
-    (down_name, down): (&str, &[Vec<Span>]),
-    (trouble_name, trouble): (&str, Vec<Span>),
+    (down_name, down): (&str, &[Vec<Extent>]),
+    (trouble_name, trouble): (&str, Vec<Extent>),
     end: f64,
-) -> Row {
+) -> FigureRow {
     let mut series = Vec::new();
     let mut labels = Vec::new();
     for (lane, (&broker, isr)) in brokers.iter().zip(&history.isr).enumerate() {
@@ -101,14 +109,14 @@ pub(crate) fn lanes(
         labels.push(trouble_name.into());
     }
 
-    Row {
+    FigureRow {
         height: LANE_HEIGHT * labels.len() as f64,
-        ..Row::new("", Scale::categories(labels), series)
+        ..FigureRow::new("", Scale::categories(labels), series)
     }
 }
 
 /// Adds a lane to a row of [`lanes`], with a cross for each loss. A loss after `end` is marked at `end`.
-pub(super) fn add_losses(row: &mut Row, losses: &[&LostRecords], end: f64) {
+pub(super) fn add_losses(row: &mut FigureRow, losses: &[&LostRecords], end: f64) {
     let (Scale::Named(labels), Some(first), Some(last)) =
         (&mut row.y, losses.first(), losses.last())
     else {
@@ -142,7 +150,7 @@ pub(super) fn add_losses(row: &mut Row, losses: &[&LostRecords], end: f64) {
 }
 
 /// Returns the periods in which a step function has the value `wanted`. The times of `steps` are nanoseconds.
-pub(super) fn periods_with<T: PartialEq>(steps: &[(u64, T)], wanted: T, end: f64) -> Vec<Span> {
+pub(super) fn periods_with<T: PartialEq>(steps: &[(u64, T)], wanted: T, end: f64) -> Vec<Extent> {
     let states = steps.iter().map(|(at, value)| (ms(*at), *value == wanted));
     spans_where(states, end)
 }

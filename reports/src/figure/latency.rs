@@ -6,7 +6,7 @@
 use isrlab_sim::history::LatencyDistribution;
 use itertools::Itertools;
 
-use super::model::{Figure, LINES, Panel, Row, Series, Span, steps};
+use super::model::{Extent, Figure, FigureRow, LINES, Panel, Series, steps};
 use super::scale::Scale;
 use crate::group::grouped;
 use crate::human::{count, counted, duration, listed, ms};
@@ -44,10 +44,10 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
         Series::line(profiles.join(", "), style, steps(points, end))
     });
 
-    let row = Row {
+    let row = FigureRow {
         height: 180.0,
         includes: (0.0, 1.0),
-        ..Row::new("records acknowledged within this time", Scale::Share, lines)
+        ..FigureRow::new("records acknowledged within this time", Scale::Share, lines)
     };
     Some(Figure {
         name: "latency".into(),
@@ -68,7 +68,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
 }
 
 /// Returns the exponents of the powers of ten below the shortest latency and above the longest.
-fn axis(latencies_ns: &[u64]) -> Span {
+fn axis(latencies_ns: &[u64]) -> Extent {
     let extremes = latencies_ns.iter().copied().minmax().into_option();
     // Without any acknowledgement, the axis lies around a second.
     let (shortest, longest) = extremes.unwrap_or((1_000_000_000, 1_000_000_000));

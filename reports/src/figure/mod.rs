@@ -21,9 +21,9 @@ mod timestamps;
 
 pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
-use isrlab_runner::{Plan, Results};
+use isrlab_runner::{Plan, PlanResults};
 use isrlab_sim::summary::metric::MetricId;
-pub use model::{Data, ErrorBar, Figure, Marker, Panel, Point, Row, Series, Span};
+pub use model::{Data, ErrorBar, Extent, Figure, FigureRow, Marker, Panel, Point, Series};
 pub use overview::slider;
 pub use timeline::observed;
 
@@ -31,7 +31,7 @@ use crate::grid::Grid;
 use crate::run_log::{Details, RunDetails};
 
 /// Builds the figures that have data, the most telling first. Those of a replay precede those over the varied keys.
-pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
+pub fn figures(results: &PlanResults, details: &Details) -> Vec<Figure> {
     let plan = &results.plan;
     let mut figures = of_replay(details);
 

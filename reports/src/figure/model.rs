@@ -1,6 +1,6 @@
 //! The content of a figure, in data units. Times are milliseconds, and lengths are pixels (1/96 inch).
 //!
-//! A [`Figure`] has [`Panel`]s, such as one for each partition. A panel has [`Row`]s, which are plots that share
+//! A [`Figure`] has [`Panel`]s, such as one for each partition. A panel has [`FigureRow`]s, which are plots that share
 //! the x axis. A row has [`Series`], each of which is one line or one set of bars or markers. `chart.rs` draws them.
 
 use std::cmp::Ordering;
@@ -41,7 +41,7 @@ const WIDE_STROKE_WIDTH: f64 = 3.8;
 /// A pair of coordinates: x and y.
 pub type Point = (f64, f64);
 /// The start and the end of a range.
-pub type Span = (f64, f64);
+pub type Extent = (f64, f64);
 
 /// Panels with the same x axis, a legend and a caption.
 #[derive(Default)]
@@ -56,7 +56,7 @@ pub struct Figure {
     /// The label below the x axis.
     pub x_title: String,
     /// The ends of the whole x axis, in data units.
-    pub x_range: Span,
+    pub x_range: Extent,
     /// Entries in addition to those of the named series. Only the kind of their data matters.
     pub legend: Vec<Series>,
     /// What the lines stand for. With a title, one legend names the lines of all panels. Without
@@ -88,14 +88,14 @@ pub struct Panel {
     /// The result in a few words.
     pub(crate) summary: String,
     /// The name and the times of each fault. They are shaded in all rows.
-    pub faults: Vec<(String, Vec<Span>)>,
+    pub faults: Vec<(String, Vec<Extent>)>,
     /// The plots, from top to bottom. They share the x axis.
-    pub rows: Vec<Row>,
+    pub rows: Vec<FigureRow>,
 }
 
 /// One plot with its own y axis.
 #[derive(PartialEq)]
-pub struct Row {
+pub struct FigureRow {
     /// The quantity. All rows of a figure with the same title have the same y axis.
     pub title: String,
     /// A text that follows the title, but does not affect which rows share an axis.
@@ -103,7 +103,7 @@ pub struct Row {
     pub(crate) height: f64,
     pub(crate) y: Scale,
     /// The y axis includes this range, besides the data.
-    pub(crate) includes: Span,
+    pub(crate) includes: Extent,
     /// Higher values are cut off, so that they do not flatten the others.
     pub(crate) cap: f64,
     /// Whether the highest point of its lines is labelled with its value.
@@ -151,13 +151,13 @@ pub enum Data {
     /// Unconnected points with the same symbol.
     Points(Marker, Vec<Point>),
     /// Rectangles: their range of y, and each one's range of x in ascending order.
-    Spans(Span, Vec<Span>),
+    Spans(Extent, Vec<Extent>),
     /// A horizontal line.
     Limit(f64),
     /// A text in a lane. It is left out if it has no room.
     Label {
         /// The range of x that the text describes, and does not cover.
-        beside: Span,
+        beside: Extent,
         /// The lane, from 0 at the top.
         lane: f64,
         /// One line.
@@ -193,7 +193,7 @@ pub enum Marker {
 
 impl Figure {
     /// Returns the rows of all panels.
-    pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
+    pub(super) fn rows(&self) -> impl Iterator<Item = &FigureRow> {
         self.panels.iter().flat_map(|panel| &panel.rows)
     }
 
@@ -207,7 +207,7 @@ impl Panel {
     /// Whether the panels are equal, except for lines that are less than half a pixel apart.
     pub(super) fn looks_like(&self, other: &Panel) -> bool {
         (&self.title, &self.summary, &self.faults) == (&other.title, &other.summary, &other.faults)
-            && all_pairs(&self.rows, &other.rows, Row::looks_like)
+            && all_pairs(&self.rows, &other.rows, FigureRow::looks_like)
     }
 }
 
@@ -216,9 +216,9 @@ fn all_pairs<T>(left: &[T], right: &[T], matches: impl Fn(&T, &T) -> bool) -> bo
     left.len() == right.len() && left.iter().zip(right).all(|(a, b)| matches(a, b))
 }
 
-impl Row {
+impl FigureRow {
     /// Whether the rows are equal, except for lines that are less than half a pixel apart.
-    fn looks_like(&self, other: &Row) -> bool {
+    fn looks_like(&self, other: &FigureRow) -> bool {
         // An axis that is shared with other rows can only bring the lines closer.
         let (low, high) = self.extent(ALL);
         let distance = |a, b| (self.y.position(a) - self.y.position(b)).abs();
@@ -241,14 +241,18 @@ impl Row {
     }
 
     /// Creates a row of the default height. Leaves out the series without data.
-    pub(super) fn new(title: &str, y: Scale, series: impl IntoIterator<Item = Series>) -> Row {
+    pub(super) fn new(
+        title: &str,
+        y: Scale,
+        series: impl IntoIterator<Item = Series>,
+    ) -> FigureRow {
         let has_data = |series: &Series| match &series.data {
             Data::Line { parts, .. } => !parts.is_empty(),
             Data::Points(_, list) | Data::Spans(_, list) => !list.is_empty(),
             _ => true,
         };
 
-        Row {
+        FigureRow {
             title: title.into(),
             note: String::new(),
             height: match &y {
@@ -264,7 +268,7 @@ impl Row {
     }
 
     /// Returns the smallest range of y that contains 0 and the data within a range of x.
-    pub(super) fn extent(&self, (from, to): Span) -> Span {
+    pub(super) fn extent(&self, (from, to): Extent) -> Extent {
         extent(self.series.iter().flat_map(|series| {
             match &series.data {
                 Data::Line { parts, .. } => parts
@@ -292,15 +296,15 @@ impl Row {
 }
 
 /// The whole of an axis.
-pub(crate) const ALL: Span = (f64::MIN, f64::MAX);
+pub(crate) const ALL: Extent = (f64::MIN, f64::MAX);
 
 /// Orders two ranges by their start.
-pub(super) fn by_start((start, _): &Span, (other_start, _): &Span) -> Ordering {
+pub(super) fn by_start((start, _): &Extent, (other_start, _): &Extent) -> Ordering {
     start.total_cmp(other_start)
 }
 
 /// Returns the smallest range that contains 0 and the values.
-pub(crate) fn extent(values: impl IntoIterator<Item = f64>) -> Span {
+pub(crate) fn extent(values: impl IntoIterator<Item = f64>) -> Extent {
     values.into_iter().fold((0.0, 0.0), |(low, high), value| {
         (value.min(low), value.max(high))
     })
@@ -373,7 +377,7 @@ pub(crate) fn steps(
 }
 
 /// Returns the ranges in which a state is true. Each state lasts until the next, and the last until `end`.
-pub(crate) fn spans_where(states: impl Iterator<Item = (f64, bool)>, end: f64) -> Vec<Span> {
+pub(crate) fn spans_where(states: impl Iterator<Item = (f64, bool)>, end: f64) -> Vec<Extent> {
     let changes = states
         .dedup_by(|(_, old), (_, new)| old == new)
         .chain([(end, false)]);

@@ -1,15 +1,15 @@
 //! The whole cluster over time: throughput, waits, unhealthy partitions, and the fullest resources.
 //!
 //! A record is *offered* when the application passes it to a producer.
-//! The values come from the history checker, which divides a run into [`Interval`]s and keeps totals for each.
+//! The values come from the history checker, which divides a run into [`IntervalTotals`]s and keeps totals for each.
 
 use isrlab_sim::event::Resource;
-use isrlab_sim::history::Interval;
+use isrlab_sim::history::IntervalTotals;
 use itertools::Itertools;
 
 use super::lanes::{FULL_BAR, OUT_OF_SYNC, bars};
 use super::model::{
-    BLUE, Data, Figure, INK, Marker, PALE_BLUE, Panel, RED, Row, Series, spans_where, steps,
+    BLUE, Data, Figure, FigureRow, INK, Marker, PALE_BLUE, Panel, RED, Series, spans_where, steps,
 };
 use super::replay::{self, BY_NAME, STYLES};
 use super::scale::Scale;
@@ -64,7 +64,7 @@ fn line(
     run: &RunDetails,
     name: &str,
     style: (&str, &'static str),
-    value: fn(&Interval) -> Option<f64>,
+    value: fn(&IntervalTotals) -> Option<f64>,
 ) -> Series {
     let values = run
         .summary
@@ -79,7 +79,7 @@ fn line(
 fn rates(
     run: &RunDetails,
     averaged: usize,
-    records: fn(&Interval) -> u64,
+    records: fn(&IntervalTotals) -> u64,
 ) -> Vec<(f64, Option<f64>)> {
     let intervals = run.summary.history.overview.iter().collect_vec();
     let rates = intervals.chunks(averaged).map(|chunk| {
@@ -95,7 +95,7 @@ fn rates(
 /// Builds a row with the offered rate of the first run, and the acknowledged rate of each run under its given name.
 ///
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
-fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
+fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> FigureRow {
     let is_sparse = runs.iter().any(|(run, _)| {
         let is_idle = run
             .summary
@@ -111,7 +111,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         let points = rates(run, averaged, |interval| interval.offered);
         Series::line("offered", ("#c3b5ee", ""), points).wide()
     });
-    let offered_row = Row::new(THROUGHPUT, Scale::Count, offered);
+    let offered_row = FigureRow::new(THROUGHPUT, Scale::Count, offered);
     let offered_peak = offered_row.peak();
 
     let mut series = offered_row.series;
@@ -131,7 +131,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
         series.push(Series::new("records lost", INK, crosses));
     }
 
-    let mut row = Row::new(THROUGHPUT, Scale::Count, series);
+    let mut row = FigureRow::new(THROUGHPUT, Scale::Count, series);
     row.cap = cap * offered_peak;
     if is_sparse {
         row.note = format!(", mean of {averaged} intervals");
@@ -140,7 +140,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
 }
 
 /// Builds the row with the longest and the mean wait of the records of each interval.
-fn waits(run: &RunDetails) -> Row {
+fn waits(run: &RunDetails) -> FigureRow {
     let mut waits = vec![
         line(run, "maximum wait", ("#ecdf7a", ""), |interval| {
             let has_waits = interval.wait_mean().is_some();
@@ -164,8 +164,8 @@ fn waits(run: &RunDetails) -> Row {
         );
     }
 
-    let row = Row::new(WAIT, Scale::LogTime(0.5), waits);
-    Row {
+    let row = FigureRow::new(WAIT, Scale::LogTime(0.5), waits);
+    FigureRow {
         includes: (0.0, (WAIT_HEADROOM * row.peak()).max(WAIT_AXIS_MS_MIN)),
         labels_peak: true,
         height: 90.0,
@@ -174,7 +174,7 @@ fn waits(run: &RunDetails) -> Row {
 }
 
 /// Builds the row that counts the partitions in each bad state.
-fn unhealthy_partitions(run: &RunDetails) -> Row {
+fn unhealthy_partitions(run: &RunDetails) -> FigureRow {
     let partitions = [
         line(run, "under-replicated", (OUT_OF_SYNC, ""), |interval| {
             Some(interval.partitions.under_replicated.into())
@@ -187,7 +187,7 @@ fn unhealthy_partitions(run: &RunDetails) -> Row {
             Some(interval.partitions.offline.into())
         }),
     ];
-    Row::new(PARTITIONS, Scale::Count, partitions)
+    FigureRow::new(PARTITIONS, Scale::Count, partitions)
 }
 
 fn panel(run: &RunDetails) -> Panel {
@@ -213,7 +213,7 @@ fn panel(run: &RunDetails) -> Panel {
 }
 
 /// Draws the fullest resources; `None` if the machines have no limits.
-fn utilisation(run: &RunDetails) -> Option<Row> {
+fn utilisation(run: &RunDetails) -> Option<FigureRow> {
     let resources = run.log.series.utilisation();
     let note = match resources.len() {
         0 => return None,
@@ -236,10 +236,10 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
         Series::line(name, BY_NAME, steps(shares, run.end_ms()))
     });
 
-    Some(Row {
+    Some(FigureRow {
         note,
         includes: (0.0, 1.0),
-        ..Row::new("utilisation", Scale::Share, lines)
+        ..FigureRow::new("utilisation", Scale::Share, lines)
     })
 }
 
@@ -254,7 +254,7 @@ enum ClusterState {
 impl ClusterState {
     const ALL: [Self; 3] = [Self::Healthy, Self::UnderReplicated, Self::Outage];
 
-    fn of(interval: &Interval) -> Self {
+    fn of(interval: &IntervalTotals) -> Self {
         if interval.unavailable > 0 {
             Self::Outage
         } else if interval.partitions.under_replicated > 0 {
@@ -301,13 +301,13 @@ pub fn slider(details: &Details) -> Figure {
         profiles.push(profile.to_owned());
     }
 
-    let lanes = Row::new("", Scale::categories(profiles), series);
-    let lanes = Row {
+    let lanes = FigureRow::new("", Scale::categories(profiles), series);
+    let lanes = FigureRow {
         height: lanes.height.min(SLIDER_LANES_HEIGHT_MAX),
         ..lanes
     };
     let lag = details.runs.last().and_then(super::lag::first_reader);
-    let lines = Row {
+    let lines = FigureRow {
         title: String::new(),
         note: String::new(),
         height: SLIDER_HEIGHT - lanes.height,

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::Scope;
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect};
 use itertools::Itertools;
 
 use super::downtime::{self, STOPPED};
-use super::model::{Data, Figure, Panel, Row, Span};
+use super::model::{Data, Extent, Figure, FigureRow, Panel};
 use crate::group::{grouped, grouped_by};
 use crate::human::{counted, moment, ms};
 use crate::run_log::{Details, Occurrence, RunDetails};
@@ -37,10 +37,10 @@ pub(crate) fn panel(
     run: &RunDetails,
     actor: Option<&str>,
     summary: String,
-    rows: Vec<Row>,
+    rows: Vec<FigureRow>,
 ) -> Panel {
-    let mut faults: Vec<(String, Vec<Span>)> = Vec::new();
-    let mut add = |name: &str, periods: Vec<Span>| match periods.len() {
+    let mut faults: Vec<(String, Vec<Extent>)> = Vec::new();
+    let mut add = |name: &str, periods: Vec<Extent>| match periods.len() {
         0 => {}
         1 => faults.push((name.to_owned(), periods)),
         count => faults.push((format!("{name} ({count}×)"), periods)),
@@ -48,7 +48,7 @@ pub(crate) fn panel(
 
     for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
         let is_shown = match fault.effect {
-            Effect::ShareWrites { group, .. } => {
+            FaultEffect::ShareWrites { group, .. } => {
                 actor == Some(&run.spec.lag.share_groups[group].name)
             }
             _ => true,
@@ -73,9 +73,13 @@ pub(crate) fn panel(
 }
 
 /// Returns the periods to shade for one fault, in milliseconds.
-fn fault_periods(run: &RunDetails, effect: &Effect, occurrences: &[Occurrence]) -> Vec<Span> {
-    let is_stop = matches!(effect, Effect::Brokers(_, BrokerFault::Stop(..)));
-    let mut stops_by_broker: BTreeMap<i32, Vec<Span>> = BTreeMap::new();
+fn fault_periods(
+    run: &RunDetails,
+    effect: &FaultEffect,
+    occurrences: &[Occurrence],
+) -> Vec<Extent> {
+    let is_stop = matches!(effect, FaultEffect::Brokers(_, BrokerFault::Stop(..)));
+    let mut stops_by_broker: BTreeMap<i32, Vec<Extent>> = BTreeMap::new();
     let mut periods = Vec::new();
     for occurrence in occurrences {
         let from = ms(occurrence.start_ns());

@@ -7,17 +7,17 @@
 //! The figures show one [`Estimate`] for each cell of the sweep ([`CellResult`]). [`ByPoint`] indexes the cells of a
 //! profile by the values of their keys.
 
-use isrlab_runner::{CellResult, CheckId, Results, Statistic};
-use isrlab_sim::summary::metric::Unit;
+use isrlab_runner::{CellResult, CheckId, PlanResults, Statistic};
+use isrlab_sim::summary::metric::MetricUnit;
 use itertools::Itertools;
 
 use super::chart::heat;
 use super::model::{
-    ALL, ColourBar, Data, ErrorBar, Figure, INK, LINES, Marker, PALE_BLUE, Panel, RED, Row, Series,
-    Span, VERMILION, extent,
+    ALL, ColourBar, Data, ErrorBar, Extent, Figure, FigureRow, INK, LINES, Marker, PALE_BLUE,
+    Panel, RED, Series, VERMILION, extent,
 };
 use super::scale::Scale;
-use crate::grid::{ByPoint, Estimate, Grid, Quantity, Region};
+use crate::grid::{AxisQuantity, ByPoint, Estimate, Grid, Region};
 use crate::group::grouped;
 use crate::{human, wording};
 
@@ -241,9 +241,9 @@ struct MetricPlot<'a> {
     /// Sentences for the caption.
     notes: Vec<String>,
     /// The range of the values, extended to include 0.
-    range: Span,
+    range: Extent,
     /// The lower and upper bound of each of the scenario's expectations for this metric that was checked in every cell.
-    limits: Vec<Span>,
+    limits: Vec<Extent>,
 }
 
 impl<'a> MetricPlot<'a> {
@@ -259,7 +259,7 @@ impl<'a> MetricPlot<'a> {
             .map(|(values, names)| ProfileGroup { names, values })
             .collect();
 
-        let Results { plan, cells, .. } = grid.results;
+        let PlanResults { plan, cells, .. } = grid.results;
         let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
         // A limit applies to the whole figure only if its expectation was checked in every cell.
         let expectations = plan.scenario.expectations().iter().filter(|expectation| {
@@ -337,14 +337,14 @@ impl<'a> MetricPlot<'a> {
 
     fn scale(&self) -> Scale {
         match self.metric.metric().map(|metric| metric.unit) {
-            Some(Unit::Milliseconds | Unit::Moment) => Scale::Time,
+            Some(MetricUnit::Milliseconds | MetricUnit::Moment) => Scale::Time,
             None => Scale::Share,
             _ => Scale::Count,
         }
     }
 
     /// Returns the range of the values, or 0 to 1 if all are 0.
-    fn scale_range(&self) -> Span {
+    fn scale_range(&self) -> Extent {
         let (low, high) = self.range;
         (low, if high > low { high } else { 1.0 })
     }
@@ -451,9 +451,9 @@ impl<'a> MetricPlot<'a> {
             for (key, &value) in other_keys.iter().zip(fixed) {
                 name += &format!(", {} = {}", key.label, key.values[value]);
             }
-            let map = Row {
+            let map = FigureRow {
                 height,
-                ..Row::new(&y_title, y.clone(), cells)
+                ..FigureRow::new(&y_title, y.clone(), cells)
             };
             maps.push((map, name));
         }
@@ -478,7 +478,7 @@ impl<'a> MetricPlot<'a> {
 
     /// Adds notes to the caption of a heat map: what the `*` on a value beyond its limit means, and which axes are not
     /// to scale.
-    fn add_map_notes(&mut self, across: &Quantity, up: &Quantity) {
+    fn add_map_notes(&mut self, across: &AxisQuantity, up: &AxisQuantity) {
         if !self.limits.is_empty() {
             let bounds = human::listed(self.bounds().map(self.format));
             self.notes
@@ -528,7 +528,7 @@ impl<'a> MetricPlot<'a> {
     }
 
     /// Builds the plot of a line chart, with the expected limits.
-    fn row(&self, aggregate: Aggregate, curves: impl Iterator<Item = Series>) -> Row {
+    fn row(&self, aggregate: Aggregate, curves: impl Iterator<Item = Series>) -> FigureRow {
         let (_, highest) = self.range;
         let limits = || {
             self.bounds()
@@ -540,11 +540,11 @@ impl<'a> MetricPlot<'a> {
 
         // The axis reaches the next round value.
         let (step, _) = self.scale().step(self.scale_range(), VALUE_STEPS);
-        Row {
+        FigureRow {
             includes: (0.0, (highest / step).ceil() * step),
             height: 160.0,
             cap,
-            ..Row::new(
+            ..FigureRow::new(
                 &self.value_title(aggregate),
                 self.scale(),
                 curves.chain(limit_lines),
@@ -665,9 +665,9 @@ impl<'a> MetricPlot<'a> {
                 let (baseline_colour, _) = LINES[0];
                 let mut series = vec![Series::new("", baseline_colour, Data::Limit(0.0))];
                 series.extend(curves(&differences));
-                rows.push(Row {
+                rows.push(FigureRow {
                     height: 110.0,
-                    ..Row::new(&title, self.scale(), series)
+                    ..FigureRow::new(&title, self.scale(), series)
                 });
             }
 
@@ -711,8 +711,8 @@ impl<'a> MetricPlot<'a> {
 /// The x axis of a line chart. If no key varies, the axis has a single unnamed category.
 struct XAxis<'a> {
     /// The key on the axis, with its index among all varied keys.
-    key: Option<(usize, &'a Quantity)>,
-    other_keys: Vec<&'a Quantity>,
+    key: Option<(usize, &'a AxisQuantity)>,
+    other_keys: Vec<&'a AxisQuantity>,
     /// The x of each value, in ascending order.
     x: Vec<f64>,
     is_logarithmic: bool,
@@ -892,7 +892,7 @@ fn is_not_zero(estimate: Estimate) -> bool {
 
 /// Whether an axis with evenly spaced cells is to scale for a key: its values have equal ratios (1, 2, 4), or nearly
 /// equal steps (10, 20, 30).
-fn is_to_scale(key: &Quantity) -> bool {
+fn is_to_scale(key: &AxisQuantity) -> bool {
     key.has_equal_ratios()
         || key
             .numbers
@@ -921,7 +921,7 @@ fn add_map_legend(figure: &mut Figure) {
     figure.legend.extend(entries);
 }
 
-fn panel(title: String, row: Row) -> Panel {
+fn panel(title: String, row: FigureRow) -> Panel {
     Panel {
         title,
         rows: vec![row],
@@ -932,8 +932,8 @@ fn panel(title: String, row: Row) -> Panel {
 /// Returns up to [`COMBINATIONS_MAX`] combinations of the keys' values, chosen by [`spread`], and the number of omitted
 /// combinations. A combination has the index of one value of each key. Without keys there is a single, empty
 /// combination.
-fn combinations<'a>(keys: impl IntoIterator<Item = &'a Quantity>) -> (Vec<Vec<usize>>, usize) {
-    let values = keys.into_iter().map(Quantity::ascending);
+fn combinations<'a>(keys: impl IntoIterator<Item = &'a AxisQuantity>) -> (Vec<Vec<usize>>, usize) {
+    let values = keys.into_iter().map(AxisQuantity::ascending);
     spread(values.multi_cartesian_product().collect(), COMBINATIONS_MAX)
 }
 
@@ -960,7 +960,7 @@ fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
 ///
 /// The axis is logarithmic if the values are positive, and either span a factor above [`LINEAR_FACTOR_MAX`] or have
 /// equal ratios. Values that are not numbers are evenly spaced.
-fn positions(key: &Quantity) -> (Vec<f64>, bool) {
+fn positions(key: &AxisQuantity) -> (Vec<f64>, bool) {
     let Some(numbers) = key.numbers.as_ref().filter(|numbers| numbers.len() > 1) else {
         return (
             (0..key.values.len()).map(|rank| rank as f64).collect(),

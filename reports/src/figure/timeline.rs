@@ -15,7 +15,7 @@ use itertools::Itertools;
 
 use super::downtime::{self, PAUSED, STOPPED, without};
 use super::lanes::{add_losses, lanes, periods_with};
-use super::model::{Data, Figure, INK, Panel, Row, Series, by_start};
+use super::model::{Data, Figure, FigureRow, INK, Panel, Series, by_start};
 use super::replay::{self, BY_NAME, PANELS_MAX, STYLES};
 use super::scale::Scale;
 use crate::human::{self, counted, ms};
@@ -212,7 +212,7 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
 
 /// Builds the lanes of a real partition, up to `end` in milliseconds.
 /// Logs do not show what producers experienced, so the last lane has the time without a leader.
-fn logged_lanes(logs: &Logs, brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
+fn logged_lanes(logs: &Logs, brokers: &[i32], history: &PartitionHistory, end: f64) -> FigureRow {
     let led_by = |broker: i32| periods_with(&history.leaders, Some(broker), end);
 
     // A partition also has no leader while its elected one is down.
@@ -331,7 +331,7 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
 }
 
 /// Builds the rows with the lags of a partition's followers, and the limit that the profile's ISR rule applies.
-fn lag_rows(run: &RunDetails, index: usize) -> Option<Vec<Row>> {
+fn lag_rows(run: &RunDetails, index: usize) -> Option<Vec<FigureRow>> {
     let samples = run.log.samples.get(index)?;
     let brokers = &run.log.layout.partitions[index].brokers;
     let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {
@@ -347,7 +347,7 @@ fn lag_rows(run: &RunDetails, index: usize) -> Option<Vec<Row>> {
             });
             Series::line(format!("broker {broker}"), BY_NAME, lags)
         });
-        Row::new(title, scale, lines)
+        FigureRow::new(title, scale, lines)
     };
 
     let mut records = followers(RECORD_LAG, Scale::Count, |replica| {
@@ -380,7 +380,7 @@ fn lag_rows(run: &RunDetails, index: usize) -> Option<Vec<Row>> {
 }
 
 /// Adds a line for the limit that `setting` sets, unless the row is empty, and caps the axis.
-fn with_limit(mut row: Row, setting: &str, limit: f64) -> Row {
+fn with_limit(mut row: FigureRow, setting: &str, limit: f64) -> FigureRow {
     if !row.series.is_empty() {
         row.series
             .push(Series::new(setting, INK, Data::Limit(limit)));

@@ -9,7 +9,7 @@ use isrlab_sim::event::PartitionIndex;
 use itertools::Itertools;
 
 use super::model::{
-    BLUE, Data, Figure, GREY, INK, Marker, Panel, Row, Series, Span, VERMILION, extent,
+    BLUE, Data, Extent, Figure, FigureRow, GREY, INK, Marker, Panel, Series, VERMILION, extent,
 };
 use super::replay;
 use super::scale::Scale;
@@ -66,7 +66,7 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
 }
 
 /// Builds the panel of one partition. `low` and `high` are the extreme differences in all panels.
-fn panel(run: &RunDetails, partition: PartitionIndex, (low, high): Span) -> Option<Panel> {
+fn panel(run: &RunDetails, partition: PartitionIndex, (low, high): Extent) -> Option<Panel> {
     let records = run.log.series.timestamps.get(&partition)?;
     let name = &run.log.layout.partitions[partition].topic;
     let topic = run.spec.topics.iter().find(|topic| topic.name == *name)?;
@@ -79,9 +79,9 @@ fn panel(run: &RunDetails, partition: PartitionIndex, (low, high): Span) -> Opti
     } else {
         (Scale::Time, 90.0)
     };
-    let row = Row {
+    let row = FigureRow {
         height,
-        ..Row::new("timestamp minus true time", scale, series)
+        ..FigureRow::new("timestamp minus true time", scale, series)
     };
 
     let stored = counted(records.points.total() - records.rejected, "record");
@@ -94,7 +94,7 @@ fn panel(run: &RunDetails, partition: PartitionIndex, (low, high): Span) -> Opti
 }
 
 /// Returns a line for each limit that is near the range of the data. A distant limit would flatten the data.
-fn limits(policy: &TimestampPolicy, (low, high): Span) -> Vec<Series> {
+fn limits(policy: &TimestampPolicy, (low, high): Extent) -> Vec<Series> {
     if policy.timestamp_type != TimestampType::CreateTime {
         return Vec::new();
     }

@@ -9,11 +9,11 @@ mod region;
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::estimates::Interval;
-use isrlab_runner::{CellResult, CheckId, MAIN_METRICS, Results, Statistic};
+use isrlab_runner::estimates::ConfidenceInterval;
+use isrlab_runner::{CellResult, CheckId, MAIN_METRICS, PlanResults, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
-pub(crate) use quantity::{LOG_SCALE, Quantity};
+pub(crate) use quantity::{AxisQuantity, LOG_SCALE};
 pub(crate) use region::Region;
 
 use crate::group::grouped;
@@ -29,16 +29,16 @@ const SMALL_GRID_POINTS_MAX: usize = 50;
 
 /// The results of a plan, with its varied keys. A replay is a grid without keys.
 pub(crate) struct Grid<'a> {
-    pub results: &'a Results,
+    pub results: &'a PlanResults,
     /// The varied keys, in the order of the plan's axes.
-    pub keys: Vec<Quantity>,
+    pub keys: Vec<AxisQuantity>,
 }
 
 /// The value of a metric in one cell: the maximum of a maximum, and otherwise the mean with its 95 % interval.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) struct Estimate {
     pub value: Option<f64>,
-    pub interval: Option<Interval>,
+    pub interval: Option<ConfidenceInterval>,
 }
 
 impl Estimate {
@@ -75,20 +75,27 @@ impl Estimate {
             .filter(|interval| interval.low < interval.high)
         {
             None => format(value),
-            Some(Interval { low, high }) if metric.is_share() => {
+            Some(ConfidenceInterval { low, high }) if metric.is_share() => {
                 format!("{} ({} to {})", format(value), format(low), format(high))
             }
-            Some(Interval { low: 0.0, high }) => wording::with_upper_end(metric, value, high),
-            Some(Interval { low, high }) => wording::with_margin(metric, value, (high - low) / 2.0),
+            Some(ConfidenceInterval { low: 0.0, high }) => {
+                wording::with_upper_end(metric, value, high)
+            }
+            Some(ConfidenceInterval { low, high }) => {
+                wording::with_margin(metric, value, (high - low) / 2.0)
+            }
         }
     }
 }
 
 impl<'a> Grid<'a> {
-    pub(crate) fn new(results: &'a Results) -> Self {
+    pub(crate) fn new(results: &'a PlanResults) -> Self {
         let plan = &results.plan;
         let producers = &plan.scenario.file().producers;
-        let keys = plan.axes.iter().map(|axis| Quantity::new(axis, producers));
+        let keys = plan
+            .axes
+            .iter()
+            .map(|axis| AxisQuantity::new(axis, producers));
         Grid {
             results,
             keys: keys.collect(),

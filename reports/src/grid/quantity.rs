@@ -25,13 +25,13 @@ const ROUNDING_ERROR: f64 = 1e-9;
 const TIME_NOUNS: &[&str] = &["time", "timeout", "interval", "delay", "backoff", "lag"];
 
 /// A varied key as it is shown on an axis.
-pub(crate) struct Quantity {
+pub(crate) struct AxisQuantity {
     /// The name, with the unit unless the values have it: `request rate (requests/s)`.
     pub title: String,
     /// The title for a figure. It is in words even if `title` is a key: `broker session timeout`.
     pub label: String,
     /// Formats a number with its unit; `None` if the key has no unit.
-    format: Option<human::Format>,
+    format: Option<human::FormatFn>,
     /// The formatted values, in the order of the axis.
     pub values: Vec<String>,
     /// The same values as numbers, or `None` if any is not a number.
@@ -40,15 +40,15 @@ pub(crate) struct Quantity {
     pub converted_column: Option<String>,
 }
 
-impl Quantity {
+impl AxisQuantity {
     /// Chooses the title, the unit and the format for a varied key.
     ///
     /// `producers` are the tables of the scenario. The title names one only if there are several.
-    pub(crate) fn new(key: &Axis, producers: &[Producer]) -> Quantity {
+    pub(crate) fn new(key: &Axis, producers: &[Producer]) -> AxisQuantity {
         let mut numbers: Option<Vec<f64>> =
             key.values().iter().map(|value| value.number()).collect();
         let mut converted_column = None;
-        let mut format: Option<human::Format> = key.unit().map(|unit| match unit {
+        let mut format: Option<human::FormatFn> = key.unit().map(|unit| match unit {
             ColumnUnit::Milliseconds => human::duration,
             ColumnUnit::Bytes | ColumnUnit::PerSecond => human::count,
         });
@@ -121,7 +121,7 @@ impl Quantity {
             Some(unit) => in_words(&parts, producers) + unit,
             None => title.clone(),
         };
-        Quantity {
+        AxisQuantity {
             title,
             label,
             format,
@@ -401,14 +401,14 @@ mod tests {
             ("*", 0..3, "send rate of each producer (sends/s)"),
         ] {
             let key = format!("producer.{name}.rate=5/s,9/s").parse().unwrap();
-            assert_eq!(Quantity::new(&key, &producers[tables]).title, title);
+            assert_eq!(AxisQuantity::new(&key, &producers[tables]).title, title);
         }
     }
 
     #[test]
     fn keys_are_shown_as_quantities() {
         let producers = [producer("p", None, Some(1))];
-        let of = |given: &str| Quantity::new(&given.parse().unwrap(), &producers);
+        let of = |given: &str| AxisQuantity::new(&given.parse().unwrap(), &producers);
         let rate = of("producer.p.arrivals.mean=2ms,100us");
         assert_eq!(
             (rate.title.as_str(), rate.values.join(" ")),
@@ -452,7 +452,7 @@ mod tests {
             ("rule.calm", "parameter \"calm\" of the rule"),
         ] {
             let key = format!("{key}=1s,2s").parse().unwrap();
-            assert_eq!(Quantity::new(&key, &producers).label, label);
+            assert_eq!(AxisQuantity::new(&key, &producers).label, label);
         }
     }
 
@@ -475,7 +475,7 @@ mod tests {
             ("11,12", false, ""),
             ("all,1", false, ""),
         ] {
-            let key = Quantity::new(&format!("k={values}").parse().unwrap(), &[]);
+            let key = AxisQuantity::new(&format!("k={values}").parse().unwrap(), &[]);
             let (_, ticks) = key.round_axis(is_logarithmic).unwrap_or_default();
             let mut labels = ticks.iter().map(|(_, label)| label);
             assert_eq!(labels.join("|"), expected, "{values}");
@@ -491,7 +491,7 @@ mod tests {
             ("0,1,10", "k", "0|1|10"),
             ("a b,c b", "k", "a b|c b"),
         ] {
-            let key = Quantity::new(&format!("k={values}").parse().unwrap(), &[]);
+            let key = AxisQuantity::new(&format!("k={values}").parse().unwrap(), &[]);
             let (actual_title, actual_labels) = key.axis(key.has_equal_ratios());
             assert_eq!(actual_title, title);
             assert_eq!(actual_labels.join("|"), labels);

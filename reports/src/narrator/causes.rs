@@ -17,14 +17,14 @@ use isrlab_sim::event::{
     Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
     PartitionIndex, Removal, Unavailability,
 };
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, Stop};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect, Stop};
 use isrlab_sim::summary::RunSummary;
 
 use super::kafka_errors::explain_produce_error;
 use crate::human::{capitalized, count, counted, duration, ms, time};
 use crate::run_log::{
-    Burst, Incident, Occurrence, Outage, PartitionHistory, Reason, RunLog, StaleLeader,
-    describe_outage,
+    ErrorBurst, Incident, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader,
+    UnwritablePeriod, describe_outage,
 };
 
 const REASSIGNED: &str = "A reassignment changed the replicas.";
@@ -174,7 +174,7 @@ impl<'a> Causes<'a> {
     }
 
     /// Names the faults that affect a broker. `selects` gets the effect, the start and the end of each occurrence.
-    fn faults(&self, broker: i32, selects: impl Fn(&Effect, u64, u64) -> bool) -> Vec<String> {
+    fn faults(&self, broker: i32, selects: impl Fn(&FaultEffect, u64, u64) -> bool) -> Vec<String> {
         let faults = self.run.spec.faults.iter().zip(&self.occurrences);
         faults
             .filter(|(fault, occurrences)| {
@@ -200,8 +200,8 @@ impl<'a> Causes<'a> {
     /// Names the faults that stop or pause a broker at this time.
     fn of_failure(&self, at: u64, broker: i32) -> Vec<String> {
         let direct = self.faults(broker, |effect, from, until| match effect {
-            Effect::Restarts(..) => (from..=until).contains(&at),
-            Effect::Brokers(_, BrokerFault::Stop(..) | BrokerFault::Pause(_)) => from == at,
+            FaultEffect::Restarts(..) => (from..=until).contains(&at),
+            FaultEffect::Brokers(_, BrokerFault::Stop(..) | BrokerFault::Pause(_)) => from == at,
             _ => false,
         });
         [direct, self.shutdowns(at, broker)].concat()
@@ -454,7 +454,7 @@ impl<'a> Causes<'a> {
     }
 
     /// Explains why the first batch of a burst failed.
-    pub(crate) fn of_burst(&self, burst: &Burst) -> Vec<String> {
+    pub(crate) fn of_burst(&self, burst: &ErrorBurst) -> Vec<String> {
         let at = burst.from.as_nanos();
         let partition = burst.partition;
         let history = &self.partitions[partition];
@@ -495,7 +495,7 @@ impl<'a> Causes<'a> {
                 format!("Broker {} still acted as the leader.", stale.broker),
                 self.of_leader(stale.from_ns, partition),
             )
-        } else if let Some(&Outage {
+        } else if let Some(&UnwritablePeriod {
             from_ns, reason, ..
         }) = outage
         {

@@ -22,7 +22,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;
 use itertools::Itertools;
 use step::Draft;
-pub use step::{Actor, Step, Tone, Weight};
+pub use step::{Actor, NarratedEvent, Tone, Weight};
 
 use crate::human::{counted, joined, listed, ms, time};
 use crate::run_log::RunDetails;
@@ -37,7 +37,7 @@ const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
 
 /// The part of a run that a story is about.
 #[derive(Clone, Copy, Debug)]
-pub struct Focus {
+pub struct StoryFocus {
     /// An index into the layout.
     pub(crate) partition: PartitionIndex,
     /// Later steps are left out, unless the first step of [`Weight::Key`] is among them.
@@ -48,13 +48,13 @@ pub struct Focus {
 ///
 /// With `focus` they are the last 1,000 steps of one partition, which they do not name, and its earlier key steps.
 /// Otherwise they are the first 1,000 of the cluster, in less detail. If any are left out, a step says so.
-pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
+pub fn explain(run: LoggedRun<'_>, focus: Option<StoryFocus>) -> Vec<NarratedEvent> {
     let causes = Causes::new(run);
     let mut drafts = sentences::drafts(&causes, focus.map(|focus| focus.partition));
     drafts.extend(run.log.cut_at.map(|at| omission_note(at, "later")));
     drafts.sort_by_key(|draft| draft.step.at);
 
-    if let Some(Focus { until, .. }) = focus {
+    if let Some(StoryFocus { until, .. }) = focus {
         drop_later(&mut drafts, until);
         drop_earliest(&mut drafts);
     } else {

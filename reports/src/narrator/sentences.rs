@@ -18,7 +18,7 @@ use isrlab_sim::event::{
     Batch, BrokerChange, BrokerChangeKind, Cause, Change, Evidence, IsrAuthor, IsrChange,
     IsrChangeKind, LeaderChange, LocalRoleChange, PartitionIndex, QuorumState, Removal, Truncation,
 };
-use isrlab_sim::history::Violation;
+use isrlab_sim::history::PartitionViolation;
 use itertools::Itertools;
 
 use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all};
@@ -30,8 +30,8 @@ use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
 use crate::run_log::{
-    Append, Burst, LoggedWrite, Outage, Retry, StaleLeader, Write, blocks_isr_changes,
-    describe_outage,
+    ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, UnwritablePeriod, Write,
+    blocks_isr_changes, describe_outage,
 };
 
 /// A phase of an outage that is shorter than this gets no step, because every leader change causes a brief outage.
@@ -52,7 +52,7 @@ struct Narrator<'a> {
     /// The partition that new steps are about.
     partition: Option<PartitionIndex>,
     /// The appends of [`Write::First`] that are not deleted yet, by partition and broker.
-    appends: BTreeMap<(PartitionIndex, i32), Vec<Append>>,
+    appends: BTreeMap<(PartitionIndex, i32), Vec<ReplicaAppend>>,
     /// Whether each broker is fenced. A broker has no entry until it has had a lifecycle step, such as a stop or a
     /// fencing. Its initial start does not count.
     is_fenced: BTreeMap<i32, bool>,
@@ -99,10 +99,10 @@ enum WriteKind {
 
 /// The violated guarantees of one partition. They decide which of the partition's writes get a step.
 #[derive(Clone, Default)]
-struct Violations<'a>(Vec<&'a Violation>);
+struct Violations<'a>(Vec<&'a PartitionViolation>);
 
 impl Violations<'_> {
-    fn any(&self, matches: impl Fn(&Violation) -> bool) -> bool {
+    fn any(&self, matches: impl Fn(&PartitionViolation) -> bool) -> bool {
         self.0.iter().copied().any(matches)
     }
 
@@ -592,7 +592,7 @@ impl<'a> Narrator<'a> {
             return;
         }
 
-        let weight = self.weight_if_violated(Some(partition), Property::LogsAgree, Key);
+        let weight = self.weight_if_violated(Some(partition), Property::NoDivergence, Key);
         let text = format!("the logs of brokers {broker} and {leader} begin to differ");
         self.about(partition)
             .add(since, weight, text)
@@ -812,7 +812,7 @@ impl<'a> Narrator<'a> {
         let is_uncommitted = first_copy_end.is_some_and(|end| end > high_watermark);
         let is_early = producer.settings.acks == Acks::All
             && is_uncommitted
-            && violations.has_property(Property::AcknowledgedIsKept);
+            && violations.has_property(Property::CommittedIsKept);
         let is_violation = violations.has_disorder()
             && violations.any(|violation| appends.iter().any(|append| append.at == violation.at));
 
@@ -830,7 +830,7 @@ impl<'a> Narrator<'a> {
         let weight = if is_key { Key } else { Background };
         let name = self.batch_name(batch);
         self.about(partition);
-        for (index, &Append { at, broker, span }) in appends.iter().enumerate() {
+        for (index, &ReplicaAppend { at, broker, span }) in appends.iter().enumerate() {
             let prefix = if index > 0 { "a retry of " } else { "" };
             let text = format!(
                 "broker {broker} appends {prefix}{name} at offset {}",
@@ -880,7 +880,7 @@ impl<'a> Narrator<'a> {
     /// recent write of the same [`WriteKind`].
     fn disorder(&mut self, at: SimTime, partition: PartitionIndex, write: &Write) {
         let (kind, text) = match *write {
-            Write::Unrecognised(batch, Append { broker, .. }) => {
+            Write::Unrecognised(batch, ReplicaAppend { broker, .. }) => {
                 let name = self.batch_name(batch);
                 let text = format!(
                     "a retry of {name} gets a sequence error, although broker {broker} has appended the batch"
@@ -955,8 +955,8 @@ impl<'a> Narrator<'a> {
 
     /// Adds a step for the start of one phase of an outage, unless the phase is brief. A phase is a period in which
     /// writes fail for the same reason.
-    fn outage_phase(&mut self, partition: PartitionIndex, phase: Outage) {
-        let Outage {
+    fn outage_phase(&mut self, partition: PartitionIndex, phase: UnwritablePeriod) {
+        let UnwritablePeriod {
             from_ns,
             until_ns,
             reason,
@@ -987,7 +987,7 @@ impl<'a> Narrator<'a> {
     /// Adds steps for the errors that producers received. Bursts of the same error that are at most [`REPEAT_GAP`]
     /// apart share a step, even across partitions.
     fn errors(&mut self) {
-        let mut merged = Vec::<Burst>::new();
+        let mut merged = Vec::<ErrorBurst>::new();
         for burst in &self.run.log.bursts {
             if self.focus.is_some_and(|wanted| wanted != burst.partition) {
                 continue;

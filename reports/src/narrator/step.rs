@@ -1,4 +1,4 @@
-//! One [`Step`] of an explanation, and the [`Draft`] from which the narrator builds it.
+//! One [`NarratedEvent`] of an explanation, and the [`Draft`] from which the narrator builds it.
 //!
 //! A step is an event in words, such as "broker 2 leaves the ISR (now {1,3})".
 
@@ -9,7 +9,7 @@ use serde::Serialize;
 
 /// An event of a run, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct NarratedEvent {
     /// The virtual time of the event, or of the first of several merged ones.
     pub at: SimTime,
     /// A sender and a receiver, one node, or none for the whole cluster.
@@ -65,7 +65,7 @@ pub enum Tone {
 
 /// A step that may still be merged or dropped. Finding causes takes time, so that comes last.
 pub(super) struct Draft<'a> {
-    pub step: Step,
+    pub step: NarratedEvent,
     /// The partition that the step is about; `None` for a broker or the whole cluster.
     pub partition: Option<PartitionIndex>,
     /// The part of the text that differs between partitions.
@@ -78,7 +78,7 @@ pub(super) struct Draft<'a> {
 impl<'a> Draft<'a> {
     pub(crate) fn new(at: SimTime, weight: Weight, text: String) -> Self {
         Draft {
-            step: Step {
+            step: NarratedEvent {
                 at,
                 actors: Vec::new(),
                 text,
@@ -125,7 +125,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Appends the values to the text, and finds the causes. A repeated cause is listed once.
-    pub(crate) fn finish(mut self) -> Step {
+    pub(crate) fn finish(mut self) -> NarratedEvent {
         if !self.values.is_empty() {
             self.step.text += &format!(" ({})", self.values);
         }

@@ -3,7 +3,7 @@
 //! A run goes on after its *load* has ended at the scenario's `duration`, so that the cluster can settle.
 //! Figures end with the load, while incidents cover the whole run.
 
-use isrlab_runner::{Cell, Run, RunRecord};
+use isrlab_runner::{Cell, FinishedRun, RunRecord};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::LostRecords;
 use isrlab_sim::spec::ClusterSpec;
@@ -32,7 +32,7 @@ pub struct RunDetails {
 
 impl RunDetails {
     /// Derives the histories and incidents. `log` must have observed this run of `cell`.
-    pub fn new(cell: &Cell, Run { record, summary }: Run, log: RunLog) -> Self {
+    pub fn new(cell: &Cell, FinishedRun { record, summary }: FinishedRun, log: RunLog) -> Self {
         let totals = summary.at(ReadAt::EndOfLoad);
         RunDetails {
             incidents: log.incidents(&cell.spec, &summary),

@@ -13,7 +13,7 @@ use isrlab_sim::summary::{EndedWait, HwPause, RunSummary, WaitEnd};
 use itertools::Itertools;
 
 use super::episode::{BrokerEvent, Impact, Reason};
-use super::log::{Burst, RunLog};
+use super::log::{ErrorBurst, RunLog};
 use super::partition::{Occurrence, PartitionHistory};
 use super::periods::Periods;
 
@@ -34,7 +34,7 @@ pub(super) struct RunFacts<'a> {
     pub quorum_outages: Vec<((u64, u64), QuorumState)>,
     /// The topics with records that no follower can fetch.
     pub oversized_topics: BTreeSet<String>,
-    bursts: HashMap<PartitionIndex, Vec<&'a Burst>>,
+    bursts: HashMap<PartitionIndex, Vec<&'a ErrorBurst>>,
     /// The periods in which a leader had uncommitted records, and its high watermark stood still.
     stalls: HashMap<PartitionIndex, Periods>,
     /// The stalls of all partitions of a topic under one leader, by the topic's name and the leader's id.
@@ -136,13 +136,13 @@ impl PartitionFacts<'_> {
     /// Returns the parts of `time` in which the leader at its start had a stall in any partition of the topic.
     /// A broker handles the requests of a connection one by one, so such a stall can delay all of them.
     pub(super) fn leader_stalls(&self, time: &Range<u64>) -> Periods {
-        let (_, leader) = self.history.term_at(time.start);
+        let (_, leader) = self.history.leadership_at(time.start);
         let stalls = leader.and_then(|id| self.run.leader_stalls.get(&(self.topic(), id)));
         stalls.map(|stalls| stalls.within(time)).unwrap_or_default()
     }
 
     /// Returns the bursts that touch `time`.
-    pub(super) fn bursts(&self, time: &Range<u64>) -> impl Iterator<Item = &Burst> {
+    pub(super) fn bursts(&self, time: &Range<u64>) -> impl Iterator<Item = &ErrorBurst> {
         let own = self.run.bursts.get(&self.index);
         own.into_iter()
             .flatten()

@@ -19,7 +19,7 @@ use isrlab_sim::event::{
 use isrlab_sim::spec::Node;
 
 use super::downsampler::Downsampler;
-use super::series::Series;
+use super::series::RunSeries;
 use super::writes::{LoggedWrite, WriteFilter};
 
 /// The maximum length of each list of events in a [`RunLog`].
@@ -48,7 +48,7 @@ pub struct RunLog {
     pub layout: Arc<Layout>,
     /// The changes of partitions, brokers and faults, up to [`EVENTS_MAX`].
     pub changes: Vec<(SimTime, Change)>,
-    pub(crate) bursts: Vec<Burst>,
+    pub(crate) bursts: Vec<ErrorBurst>,
     /// The reports that a bug keeps the leader of a partition from changing its ISR.
     pub(super) stuck_isrs: Vec<(SimTime, PartitionIndex, Cause)>,
     /// The time of the first event that did not fit; see [`EVENTS_MAX`].
@@ -60,14 +60,14 @@ pub struct RunLog {
     /// The samples of each partition. Downsampling keeps the highest lags in time and in records.
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
     /// The samples of readers, timestamps and resources. Empty without [`RunLog::with_samples`].
-    pub series: Series,
+    pub series: RunSeries,
     /// The milliseconds since the controller last heard from each broker, by broker id.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
     /// The notable events about records. Empty without [`RunLog::with_writes`].
     pub(crate) writes: Vec<LoggedWrite>,
     write_filter: Option<WriteFilter>,
     /// The messages that the [`Window`] selects.
-    pub messages: Vec<Message>,
+    pub messages: Vec<WindowMessage>,
     pub(super) memberships: Vec<MembershipChange>,
     /// The latest [`MembershipChange::is_in`] of each replica, by partition and slot.
     latest_membership: Vec<Vec<Option<bool>>>,
@@ -100,7 +100,7 @@ type MessageFilter =
 
 /// A message in a [`Window`].
 #[derive(Clone, Debug)]
-pub struct Message {
+pub struct WindowMessage {
     /// The time at which the message left its node.
     pub sent: SimTime,
     /// The time of its arrival; `None` if it was dropped, or was still in flight at the end.
@@ -128,7 +128,7 @@ pub struct PartitionSample {
 
 /// Produce errors of one kind and partition, at most a second apart.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Burst {
+pub(crate) struct ErrorBurst {
     pub partition: PartitionIndex,
     /// Kafka's name for the error of a failed attempt; `None` for batches that failed permanently.
     pub error: Option<&'static str>,
@@ -232,7 +232,7 @@ impl RunLog {
             self.latest_bursts
                 .insert((partition, error), self.bursts.len());
             let created = SimTime::from_nanos(at.as_nanos().saturating_sub(age_ns));
-            self.bursts.push(Burst {
+            self.bursts.push(ErrorBurst {
                 partition,
                 error,
                 from: at,
@@ -258,7 +258,7 @@ impl RunLog {
             && self.admit(sent, self.messages.len())
         {
             self.in_flight.insert(message.id, self.messages.len());
-            self.messages.push(Message {
+            self.messages.push(WindowMessage {
                 sent,
                 arrived: None,
                 from: message.from.clone(),

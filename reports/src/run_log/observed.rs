@@ -3,7 +3,7 @@
 //! A line may lack its time, its broker or its offsets, all of which a `Change` requires.
 //! So changes have their serialised form, in which an unknown field is null.
 
-use isrlab_logs::{Direction, Election, IsrChange, Logs, NO_LEADER, Name, Partition};
+use isrlab_logs::{IsrMove, LoggedElection, LoggedIsrChange, Logs, NO_LEADER, Name, Partition};
 use isrlab_sim::event::IsrChangeKind;
 use itertools::Itertools;
 use serde_json::{Value, json};
@@ -75,15 +75,15 @@ pub(crate) fn changes(logs: &Logs) -> Vec<ObservedChange<'_>> {
     changes
 }
 
-fn change_kind(direction: Direction) -> IsrChangeKind {
+fn change_kind(direction: IsrMove) -> IsrChangeKind {
     match direction {
-        Direction::Left => IsrChangeKind::Shrink,
-        Direction::Joined => IsrChangeKind::Expand,
+        IsrMove::Left => IsrChangeKind::Shrink,
+        IsrMove::Joined => IsrChangeKind::Expand,
     }
 }
 
 /// Serialises an ISR change. One that both removes and adds replicas becomes a shrink and an expand.
-fn isr_fields(change: &IsrChange) -> Vec<Value> {
+fn isr_fields(change: &LoggedIsrChange) -> Vec<Value> {
     let mut parts = Vec::new();
     for (direction, replicas) in &change.replicas().chunk_by(|&(_, direction)| direction) {
         let replicas = replicas.map(|(broker, _)| {
@@ -109,7 +109,7 @@ fn isr_fields(change: &IsrChange) -> Vec<Value> {
 }
 
 /// Serialises an election. A leader is null both if there is none and if it is unknown, so `reason` marks the latter.
-fn election_fields(election: &Election) -> Value {
+fn election_fields(election: &LoggedElection) -> Value {
     json!({
         "old_leader": election.from.filter(|&id| id != NO_LEADER),
         "new_leader": election.to.filter(|&id| id != NO_LEADER),
@@ -150,7 +150,7 @@ pub(crate) fn partitions(logs: &Logs) -> (Vec<Vec<i32>>, Vec<PartitionHistory>) 
 fn partition_history(
     logs: &Logs,
     partition: &Partition,
-    changes: &[&IsrChange],
+    changes: &[&LoggedIsrChange],
 ) -> (Vec<i32>, PartitionHistory) {
     let time = |ms: i64| since_start(logs, ms).unwrap_or(0);
     let mut history = PartitionHistory {

@@ -12,13 +12,13 @@ use isrlab_sim::event::BrokerChangeKind::{Resumed, Unfenced};
 use isrlab_sim::event::Unavailability::{self, *};
 use isrlab_sim::event::{Change, QuorumState, Resource, Scope};
 use isrlab_sim::history::Outage;
-use isrlab_sim::spec::{BrokerFault, Effect, Node, ProducerSpec, ThrottleSide};
+use isrlab_sim::spec::{BrokerFault, FaultEffect, Node, ProducerSpec, ThrottleSide};
 use isrlab_sim::summary::{HwPause, WaitEnd};
 use itertools::{Itertools, chain, izip};
 
 use super::episode::{Impact, Reason};
 use super::facts::{PartitionFacts, touches};
-use super::partition::{Occurrence, Outage as Phase};
+use super::partition::{Occurrence, UnwritablePeriod};
 use super::periods::Periods;
 use crate::human::{counted, listed};
 
@@ -199,7 +199,7 @@ impl PartitionFacts<'_> {
     ///
     /// A failed follower delays records only while the leader has uncommitted records and its high watermark stands
     /// still. If the run had too many such stalls to record them all, the whole phase counts.
-    fn awaited_obstacle(&self, phase: &Phase) -> Option<(Unavailability, Periods)> {
+    fn awaited_obstacle(&self, phase: &UnwritablePeriod) -> Option<(Unavailability, Periods)> {
         let obstacle = phase.reason?;
         let time = phase.from_ns..phase.until_ns;
         let knows_all_stalls = self.run.summary.hw_pauses.len() < HwPause::LISTED_MAX;
@@ -289,7 +289,7 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 
     for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {
-        if matches!(fault.effect, Effect::Controller(..)) {
+        if matches!(fault.effect, FaultEffect::Controller(..)) {
             let reason = Reason::NoController(fault.name.clone());
             analysis.share(reason, &blocked.intersection(&periods_of(occurrences)));
         }
@@ -302,7 +302,7 @@ fn refused_removal(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let log = facts.run.log;
     let time = analysis.impact.time.clone();
     // An election clears a stuck ISR, so ignore reports from before the current leader was elected.
-    let (elected_at, _) = facts.history.term_at(time.start);
+    let (elected_at, _) = facts.history.leadership_at(time.start);
     let report = log.stuck_isrs.iter().find(|(at, partition, _)| {
         *partition == facts.index && (elected_at..time.end).contains(&at.as_nanos())
     });
@@ -397,7 +397,8 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let time = analysis.impact.time.clone();
 
     for (fault, (_, occurrences)) in izip!(&run.spec.faults, &run.faults) {
-        if !matches!(fault.effect, Effect::Links { how: impairment, .. } if impairment.is_cut()) {
+        if !matches!(fault.effect, FaultEffect::Links { how: impairment, .. } if impairment.is_cut())
+        {
             continue;
         }
 
@@ -405,7 +406,7 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             // Check the broker that led at the end of the cut. If a reachable broker had been elected by then, the
             // producer was waiting for the old leader, which the rule `old_leader` explains.
             let period = cut.start_ns()..cut.end_ns().min(time.end);
-            let (_, leader) = facts.history.term_at(period.end.saturating_sub(1));
+            let (_, leader) = facts.history.leadership_at(period.end.saturating_sub(1));
             let is_cut_off = |(index, producer): (usize, &ProducerSpec)| {
                 leader.is_some_and(|id| separates(&cut.scope, &producer.name, id))
                     && facts.has_waited(index, &analysis.impact)
@@ -474,13 +475,13 @@ fn old_leader(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let timeouts = facts.wait_ends(&time).map(|(at, _)| at);
     let last_failure = chain(failures, timeouts).max().unwrap_or(0);
 
-    let terms = facts
+    let leaderships = facts
         .history
         .leaders
         .iter()
         .filter_map(|&(at, leader)| Some((at, Some(leader?))));
-    let terms = terms.chain([(u64::MAX, None)]).tuple_windows();
-    for ((led_since, old), (elected_at, new), (replaced_at, _)) in terms {
+    let leaderships = leaderships.chain([(u64::MAX, None)]).tuple_windows();
+    for ((led_since, old), (elected_at, new), (replaced_at, _)) in leaderships {
         let Some(old) = old.filter(|_| old != new && elected_at < time.end) else {
             continue;
         };
@@ -526,7 +527,7 @@ fn throttled_follower(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let memory_ns = u64::from(windows.count) * u64::from(windows.size_seconds) * 1_000_000_000;
 
     for stall in facts.stalls(&analysis.impact.time).iter() {
-        let (elected_at, leader) = history.term_at(stall.start);
+        let (elected_at, leader) = history.leadership_at(stall.start);
         let members = izip!(facts.brokers(), &history.isr).filter_map(|(&id, steps)| {
             let &(joined_at, is_in) = steps.iter().rfind(|&&(at, _)| at < stall.end)?;
             let is_follower = is_in == Some(true) && leader != Some(id);
@@ -572,7 +573,7 @@ fn exhausted_limit(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
         return analysis.add(Reason::RecordTooLarge, analysis.rest.total_ns());
     }
 
-    let (_, leader) = facts.history.term_at(analysis.impact.time.end);
+    let (_, leader) = facts.history.leadership_at(analysis.impact.time.end);
     let full = facts.run.summary.resources.iter().filter_map(|usage| {
         let time = usage.first_full?.as_nanos()..usage.last_full?.as_nanos();
         let ns = analysis.rest.within(&time).total_ns().min(usage.full_ns);
@@ -641,7 +642,7 @@ fn other_partition(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
 /// farthest follower, so the batches of a faster producer queue up.
 fn round_trips(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let spec = facts.run.spec;
-    let (_, leader) = facts.history.term_at(analysis.impact.time.start);
+    let (_, leader) = facts.history.leadership_at(analysis.impact.time.start);
     let Some(leader) = leader.filter(|_| analysis.has_long_rest()) else {
         return;
     };
@@ -678,14 +679,14 @@ fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
 /// Blames a replica's disk if a fault added a delay of at least `outage.threshold` to it, which alone makes a record
 /// late.
 fn slow_disk(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
-    let (_, leader) = facts.history.term_at(analysis.impact.time.start);
+    let (_, leader) = facts.history.leadership_at(analysis.impact.time.start);
     let slow_leader = analysis.blocked_by(|obstacle| obstacle == LeaderSlow);
     let unexplained: Periods = chain(analysis.rest.iter(), slow_leader.iter())
         .cloned()
         .collect();
 
     for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {
-        let Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. }) = fault.effect else {
+        let FaultEffect::Brokers(_, BrokerFault::DiskDelay { extra, .. }) = fault.effect else {
             continue;
         };
         if extra.as_nanos() < analysis.threshold_ns {

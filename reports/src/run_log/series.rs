@@ -29,7 +29,7 @@ const INTERVAL_NS_MIN: u64 = 1_000_000_000;
 
 /// The series that are not about replicas. Times are nanoseconds.
 #[derive(Default)]
-pub struct Series {
+pub struct RunSeries {
     /// The first 16 mirrors and share groups.
     pub(crate) lags: Vec<LagSeries>,
     /// The first 6 partitions with checked timestamps, by index.
@@ -119,7 +119,7 @@ impl UtilisationSeries {
     }
 }
 
-impl Series {
+impl RunSeries {
     /// Adds a sample to its partition's backlog, to its formula's total, or to both.
     pub(super) fn add_lag(&mut self, at_ns: u64, sample: &LagSample<'_>) {
         let &LagSample {

@@ -2,7 +2,7 @@
 //!
 //! A run has too many appends and acknowledgements to keep. [`WriteFilter`] sees them all, and returns a [`Write`]
 //! for the notable ones, such as a retried batch. The narrator turns those into the steps of a story.
-//! A *term* is the records that one leader appended in one epoch.
+//! A *stint* is the records that one leader appended in one epoch.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const PENDING_MAX: usize = 32;
 
 /// Records that one replica appended.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Append {
+pub(crate) struct ReplicaAppend {
     pub at: SimTime,
     pub broker: i32,
     pub span: Span,
@@ -29,7 +29,7 @@ pub(crate) struct Retry {
     pub batch: Batch,
     pub retries: u16,
     /// Each time that a leader appended the batch.
-    pub appends: Vec<Append>,
+    pub appends: Vec<ReplicaAppend>,
     /// The high watermark of each broker at the acknowledgement, by broker id.
     pub high_watermarks: BTreeMap<i32, Offset>,
 }
@@ -44,12 +44,12 @@ pub(crate) struct LoggedWrite {
 /// A notable event about the records of a partition.
 #[derive(Clone, Debug)]
 pub(crate) enum Write {
-    /// A replica's first append in a term, or after an election or a truncation.
-    First(Append),
+    /// A replica's first append in a stint, or after an election or a truncation.
+    First(ReplicaAppend),
     /// A batch was acknowledged after failed attempts.
     Retried(Retry),
     /// A batch got a sequence error after this append.
-    Unrecognised(Batch, Append),
+    Unrecognised(Batch, ReplicaAppend),
     /// A defect begins to keep the partition from recovering.
     Stalled(Cause),
     /// The simulator reported something that can be the cause of a violation.
@@ -63,7 +63,7 @@ struct PartitionState {
     last_spans: BTreeMap<i32, Span>,
     high_watermarks: BTreeMap<i32, Offset>,
     /// The appends that are not acknowledged yet, by the index of their producer.
-    pending: BTreeMap<u32, Vec<(Batch, Append)>>,
+    pending: BTreeMap<u32, Vec<(Batch, ReplicaAppend)>>,
     /// The broker and cause of each `AssumedReplicated` since the last ISR change. They repeat with each commit.
     assumed: Vec<(i32, Cause)>,
     /// The latest `Stalled` event since the last ISR change.
@@ -92,7 +92,7 @@ impl WriteFilter {
     ) -> Option<(PartitionIndex, Write)> {
         let Replica { partition, broker } = replica;
         let state = &mut self.partitions[partition];
-        let append = Append { at, broker, span };
+        let append = ReplicaAppend { at, broker, span };
         if let Some(batch) = batch {
             let pending = state.pending.entry(batch.stream.producer).or_default();
             if pending.len() == PENDING_MAX {
@@ -102,7 +102,7 @@ impl WriteFilter {
         }
 
         let last = state.last_spans.insert(broker, span);
-        let continues = last.is_some_and(|last| last.term == span.term && last.end == span.start);
+        let continues = last.is_some_and(|last| last.stint == span.stint && last.end == span.start);
         (!continues).then_some((partition, Write::First(append)))
     }
 

@@ -22,7 +22,7 @@ use itertools::Itertools;
 pub use write::{ShrunkFiles, Violations, write_shrunk};
 
 use crate::human::{self, capitalized, counted, listed};
-use crate::narrator::{Actor, Focus, LoggedRun, Step, Tone, Weight, explain};
+use crate::narrator::{Actor, LoggedRun, NarratedEvent, StoryFocus, Tone, Weight, explain};
 use crate::run_log::{Episode, RunLog};
 use crate::wording::{evidence, time_label};
 
@@ -206,7 +206,7 @@ fn index_of(run: LoggedRun<'_>, partition: &str) -> PartitionIndex {
 }
 
 /// Returns the steps of a partition that lead to a failed check.
-pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Vec<Step> {
+pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Vec<NarratedEvent> {
     let partition = index_of(run, partition);
     let end = SimTime::from_nanos(run.summary.duration_ns);
     let violated_at = check
@@ -215,7 +215,7 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
         .map(|violation| SimTime::from_nanos(violation.at_ns));
     let last = match violated_at {
         // A loss is complete when a broker leads without the records.
-        Some(at) if check.is(Property::AcknowledgedIsKept) => {
+        Some(at) if check.is(Property::CommittedIsKept) => {
             next_takeover(run, partition, at).unwrap_or(end)
         }
         Some(at) if !check.is(Property::Recovers) => at,
@@ -224,7 +224,7 @@ pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Ve
     };
 
     let until = last + SENTENCE_WINDOW;
-    let mut steps = explain(run, Some(Focus { partition, until }));
+    let mut steps = explain(run, Some(StoryFocus { partition, until }));
     if check.violation.is_some() && check.is(Property::StaysInIsr) {
         let index = steps.partition_point(|step| step.at < last);
         steps.splice(index..index, removal_reasons(run, partition, last));
@@ -245,7 +245,11 @@ fn next_takeover(run: LoggedRun<'_>, partition: PartitionIndex, since: SimTime) 
 }
 
 /// Returns the leader's view of each follower that its ISR check removes at `at`. No fault explains such a removal.
-fn removal_reasons(run: LoggedRun<'_>, partition: PartitionIndex, at: SimTime) -> Vec<Step> {
+fn removal_reasons(
+    run: LoggedRun<'_>,
+    partition: PartitionIndex,
+    at: SimTime,
+) -> Vec<NarratedEvent> {
     let mut steps = Vec::new();
     let window = at..at + SENTENCE_WINDOW;
     for (_, change) in run.log.changes.iter().filter(|(at, _)| window.contains(at)) {
@@ -259,7 +263,7 @@ fn removal_reasons(run: LoggedRun<'_>, partition: PartitionIndex, at: SimTime) -
                 && let Some(offset) = replica.known_leo
                 && let Some(lag) = replica.since_caught_up_ms
             {
-                steps.push(Step {
+                steps.push(NarratedEvent {
                     at,
                     actors: vec![Actor::Broker(replica.broker)],
                     text: format!(
@@ -279,7 +283,7 @@ fn removal_reasons(run: LoggedRun<'_>, partition: PartitionIndex, at: SimTime) -
 }
 
 /// Returns a few sentences with the main steps.
-pub(crate) fn short_story(steps: &[Step]) -> impl Iterator<Item = String> {
+pub(crate) fn short_story(steps: &[NarratedEvent]) -> impl Iterator<Item = String> {
     let (moments, _) = moments(steps, Weight::Major, SHORT_MOMENTS_MAX);
     moments.into_iter().map(|moment| sentences_of(&moment))
 }
@@ -348,7 +352,7 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
     );
     let allowance = match &violation.allowed_by {
         Some(setting) => format!(" {setting} allows this."),
-        None if is_destroyed && check.is(Property::AcknowledgedIsKept) => {
+        None if is_destroyed && check.is(Property::CommittedIsKept) => {
             " But fewer than min.insync.replicas copies were destroyed, \
              so the records should have survived."
                 .to_owned()
@@ -393,13 +397,13 @@ fn describe_expectation(
 }
 
 /// Groups the faults and the steps of at least `weight` into moments. Drops a step that repeats the one before.
-fn all_moments(steps: &[Step], weight: Weight) -> Vec<Vec<&Step>> {
+fn all_moments(steps: &[NarratedEvent], weight: Weight) -> Vec<Vec<&NarratedEvent>> {
     let shown = steps.iter().filter(|step| {
         let is_minor_fault = step.tone == Tone::Fault && step.weight == Weight::Minor;
         step.weight >= weight || is_minor_fault
     });
 
-    let mut all: Vec<Vec<&Step>> = Vec::new();
+    let mut all: Vec<Vec<&NarratedEvent>> = Vec::new();
     for step in shown.dedup_by(|one, next| one.text == next.text && one.tone != Tone::Fault) {
         match all.last_mut() {
             Some(moment) if belongs_to(step, moment) => moment.push(step),
@@ -410,7 +414,7 @@ fn all_moments(steps: &[Step], weight: Weight) -> Vec<Vec<&Step>> {
 }
 
 /// Whether a step continues a moment. A later fault starts its own, so that the story gives its exact time.
-fn belongs_to(step: &Step, moment: &[&Step]) -> bool {
+fn belongs_to(step: &NarratedEvent, moment: &[&NarratedEvent]) -> bool {
     let start = moment[0].at;
     let is_later_fault = step.tone == Tone::Fault && step.at != start;
     step.at - start < SENTENCE_WINDOW && moment.len() < MOMENT_STEPS_MAX && !is_later_fault
@@ -430,7 +434,11 @@ struct Priority {
 }
 
 /// Returns the `max` moments of the highest [`Priority`] in order of time, and the number of the others.
-fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usize) {
+fn moments(
+    steps: &[NarratedEvent],
+    weight: Weight,
+    max: usize,
+) -> (Vec<Vec<&NarratedEvent>>, usize) {
     let all = all_moments(steps, weight);
     let omitted = all.len().saturating_sub(max);
 
@@ -458,8 +466,8 @@ fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usiz
 }
 
 /// Describes the steps of one moment. A fault or a key step gets its own sentence.
-fn sentences_of(moment: &[&Step]) -> String {
-    let is_plain = |step: &Step| step.tone != Tone::Fault && step.weight < Weight::Key;
+fn sentences_of(moment: &[&NarratedEvent]) -> String {
+    let is_plain = |step: &NarratedEvent| step.tone != Tone::Fault && step.weight < Weight::Key;
     let mut sentences = moment
         .chunk_by(|one, next| is_plain(one) && is_plain(next))
         .flat_map(|steps| steps.chunks(CLAUSES_MAX))
@@ -475,7 +483,11 @@ fn sentences_of(moment: &[&Step]) -> String {
 }
 
 /// Writes a Mermaid sequence diagram. A step with two actors is an arrow, any other is a note, and faults are shaded.
-fn diagram(steps: &[&Step], brokers: impl Iterator<Item = Actor>, headline: &str) -> String {
+fn diagram(
+    steps: &[&NarratedEvent],
+    brokers: impl Iterator<Item = Actor>,
+    headline: &str,
+) -> String {
     let id = |actor: &Actor| match actor {
         Actor::Controller => "C".to_owned(),
         Actor::Broker(id) => format!("B{id}"),

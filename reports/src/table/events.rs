@@ -11,7 +11,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::format::{Column, Millis, Place, Table, columns, doc, schema, text_field};
+use super::format::{
+    ColumnDefinition, Millis, Place, TableDefinition, columns, doc, schema, text_field,
+};
 
 /// One row is one change of a partition, a broker or a fault. The fields of [the events](#events)
 /// are further columns.
@@ -43,14 +45,14 @@ static FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| {
 });
 
 /// Describes each variant of [`Change`].
-pub(crate) fn kinds() -> Vec<Table> {
+pub(crate) fn kinds() -> Vec<TableDefinition> {
     let schema = schema::<Change>();
     let variants = schema["oneOf"].as_array().into_iter().flatten();
     variants.filter_map(describe_variant).collect()
 }
 
 /// Returns the name, the description and the fields of one variant, from its schema.
-fn describe_variant(variant: &Value) -> Option<Table> {
+fn describe_variant(variant: &Value) -> Option<TableDefinition> {
     // A variant is serialised as an object with one entry: `{ name: content }`.
     let (name, content) = variant["properties"].as_object()?.iter().next()?;
     let mut docs = vec![doc(content), doc(variant)];
@@ -59,15 +61,15 @@ fn describe_variant(variant: &Value) -> Option<Table> {
     let mut columns = columns(content);
     for column in &mut columns {
         if let Some(stem) = column.name.strip_suffix("_ns") {
-            *column = Column::new(format!("{stem}_ms"), "Virtual time in milliseconds.");
+            *column = ColumnDefinition::new(format!("{stem}_ms"), "Virtual time in milliseconds.");
         }
     }
     if name == "truncation" {
         let doc = "The number of removed offsets: `old_leo` minus `new_leo`.";
-        columns.push(Column::new("records", doc));
+        columns.push(ColumnDefinition::new("records", doc));
     }
 
-    Some(Table {
+    Some(TableDefinition {
         name: name.clone(),
         doc: docs.join(" ").trim().to_owned(),
         columns,
@@ -76,11 +78,11 @@ fn describe_variant(variant: &Value) -> Option<Table> {
 
 impl<'a> EventRow<'a> {
     /// Returns the definition of `events.csv`, with the fields of all events.
-    pub(crate) fn table() -> Table {
-        let mut table = Table::of::<Self>();
+    pub(crate) fn table() -> TableDefinition {
+        let mut table = TableDefinition::of::<Self>();
         table
             .columns
-            .extend(FIELDS.iter().map(|name| Column::new(name, "")));
+            .extend(FIELDS.iter().map(|name| ColumnDefinition::new(name, "")));
         table
     }
 

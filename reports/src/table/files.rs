@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use isrlab_logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
-use isrlab_runner::{Cell, CellResult, Parts, Results, RunError, RunRecord, Statistic};
+use isrlab_runner::{Cell, CellResult, Parts, PlanResults, RunError, RunRecord, Statistic};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
 use isrlab_sim::summary::metric::Component;
@@ -24,10 +24,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::events::EventRow;
-use super::format::{Column, Digits, Millis, Place, Table, writer};
+use super::format::{ColumnDefinition, Digits, Millis, Place, TableDefinition, writer};
 use super::plan::{Identity, RowScope, identity_columns, omitted_columns};
 use super::results::{
-    CellRow, CheckRow, DifferenceRow, Distribution, FormulaRow, MapRow, ProducerRow, SummaryRow,
+    CellRow, CheckRow, DifferenceRow, FormulaRow, MapRow, ProducerRow, SeedValues, SummaryRow,
 };
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
@@ -55,7 +55,7 @@ impl CsvFile {
     fn with_header(
         folder: &mut Folder,
         identity: Identity<'_>,
-        table: &Table,
+        table: &TableDefinition,
         scope: RowScope,
     ) -> Result<Self, RunError> {
         let mut file = CsvFile::create(folder.add(&format!("{}.csv", table.name))?)?;
@@ -230,7 +230,7 @@ pub struct RunTables<'a> {
     /// The number of the cell whose runs are being added.
     current_cell: usize,
     /// The metrics of the current cell so far.
-    current_metrics: BTreeMap<Statistic, Distribution>,
+    current_metrics: BTreeMap<Statistic, SeedValues>,
     events: Vec<EventTable<'a>>,
 }
 
@@ -276,12 +276,12 @@ impl<'a> RunTables<'a> {
         let plan = identity.plan;
         let omitted = omitted_columns(plan);
         let mut create =
-            |table: &Table, scope| CsvFile::with_header(folder, identity, table, scope);
+            |table: &TableDefinition, scope| CsvFile::with_header(folder, identity, table, scope);
 
         let summary = create(&SummaryRow::table(&omitted), RowScope::Run)?;
         let is_sweep = identity.axes.is_some();
         let cells = if is_sweep || plan.seeds.count > 1 {
-            Some(create(&Table::of::<CellRow>(), RowScope::Cell)?)
+            Some(create(&TableDefinition::of::<CellRow>(), RowScope::Cell)?)
         } else {
             None
         };
@@ -388,9 +388,9 @@ impl<'a> RunTables<'a> {
 pub fn write_checks(
     folder: &mut Folder,
     identity: Identity<'_>,
-    results: &Results,
+    results: &PlanResults,
 ) -> Result<(), RunError> {
-    let table = Table::of::<CheckRow<'_>>();
+    let table = TableDefinition::of::<CheckRow<'_>>();
     let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
     for total in &results.checks {
         file.push((identity.fields(total.cell, None), CheckRow::new(total)))?;
@@ -398,14 +398,14 @@ pub fn write_checks(
     file.into_file()?.commit()
 }
 
-/// [Compares](Results::compare) the profiles of a sweep and writes `differences.csv`, if there are several.
+/// [Compares](PlanResults::compare) the profiles of a sweep and writes `differences.csv`, if there are several.
 ///
 /// # Errors
 /// If a part cannot be read, or the file cannot be written.
 pub fn write_differences(
     folder: &mut Folder,
     parts: &Parts<'_>,
-    results: &mut Results,
+    results: &mut PlanResults,
 ) -> Result<(), RunError> {
     if results.plan.profiles.len() < 2 {
         return Ok(());
@@ -414,7 +414,7 @@ pub fn write_differences(
     let plan = results.plan.clone();
     let identity = Identity::by_cell(&plan);
     let omitted = omitted_columns(&plan);
-    let table = Table::of::<DifferenceRow>();
+    let table = TableDefinition::of::<DifferenceRow>();
     let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
 
     results.compare(parts, |comparison| {
@@ -433,14 +433,14 @@ pub fn write_differences(
 ///
 /// # Errors
 /// If the file cannot be written.
-pub fn write_map(folder: &mut Folder, results: &Results) -> Result<(), RunError> {
+pub fn write_map(folder: &mut Folder, results: &PlanResults) -> Result<(), RunError> {
     let grid = Grid::new(results);
     if grid.keys.len() < 2 {
         return Ok(());
     }
 
     let metrics = grid.metrics();
-    let mut table = Table::of::<MapRow>();
+    let mut table = TableDefinition::of::<MapRow>();
     let converted = grid
         .keys
         .iter()
@@ -448,7 +448,7 @@ pub fn write_map(folder: &mut Folder, results: &Results) -> Result<(), RunError>
     let names = converted.chain(metrics.iter().map(|metric| metric.name()));
     table
         .columns
-        .extend(names.map(|name| Column::new(name, "")));
+        .extend(names.map(|name| ColumnDefinition::new(name, "")));
     let identity = Identity::by_cell(&results.plan);
     let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
 
@@ -511,7 +511,7 @@ impl Rows for LogRows {
 /// Returns the name and content of each CSV file of `isrlab logs`. Times count from the first line of the logs.
 pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     let identity = identity_columns(None, RowScope::Run);
-    let tables = [Table::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
+    let tables = [TableDefinition::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
         let mut csv = writer(Vec::new());
         csv.serialize(table.header(&identity)).expect(IN_MEMORY);
         (table.name, csv)

@@ -16,15 +16,15 @@ const BUFFER_BYTES: usize = 32 * 1024;
 const NANOS_PER_MS: u64 = 1_000_000;
 
 /// The definition of one column.
-pub(crate) struct Column {
+pub(crate) struct ColumnDefinition {
     pub name: String,
     /// The description on the reference page; may be empty.
     pub doc: String,
 }
 
-impl Column {
+impl ColumnDefinition {
     pub(crate) fn new(name: impl Into<String>, doc: impl Into<String>) -> Self {
-        Column {
+        ColumnDefinition {
             name: name.into(),
             doc: doc.into(),
         }
@@ -32,19 +32,19 @@ impl Column {
 }
 
 /// The definition of a table, without the leading columns that identify a run or cell.
-pub(crate) struct Table {
+pub(crate) struct TableDefinition {
     /// The file stem.
     pub name: String,
     /// The description on the reference page.
     pub doc: String,
-    pub columns: Vec<Column>,
+    pub columns: Vec<ColumnDefinition>,
 }
 
-impl Table {
+impl TableDefinition {
     /// Derives the definition from the struct of the table's rows.
     pub(crate) fn of<Row: JsonSchema>() -> Self {
         let schema = schema::<Row>();
-        Table {
+        TableDefinition {
             name: Row::schema_name().into(),
             doc: doc(&schema),
             columns: columns(&schema),
@@ -78,10 +78,10 @@ pub(crate) fn doc(schema: &Value) -> String {
 }
 
 /// Returns the fields of a struct in the order of their declaration. Those that may be skipped come last.
-pub(crate) fn columns(schema: &Value) -> Vec<Column> {
+pub(crate) fn columns(schema: &Value) -> Vec<ColumnDefinition> {
     let fields = schema["properties"].as_object().into_iter().flatten();
     let mut columns: Vec<_> = fields
-        .map(|(name, field)| Column::new(name, doc(field)))
+        .map(|(name, field)| ColumnDefinition::new(name, doc(field)))
         .collect();
 
     // The list `required` has the order of the declaration. A field that it lacks gets the position after its end.

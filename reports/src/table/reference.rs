@@ -9,7 +9,7 @@ use isrlab_sim::summary::{METRICS, ReadAt};
 use itertools::Itertools;
 
 use super::events::kinds;
-use super::format::Table;
+use super::format::TableDefinition;
 use super::results::{
     CellRow, CheckRow, DifferenceRow, FormulaRow, MapRow, ProducerRow, SummaryRow,
 };
@@ -82,13 +82,13 @@ counted as `caught_up`, and `isr-check` compares its lag with `limit_ms`. An unk
 pub fn output_reference() -> String {
     let mut page = INTRODUCTION.to_owned();
     let results = [
-        Table::of::<SummaryRow>(),
+        TableDefinition::of::<SummaryRow>(),
         ProducerRow::table(),
         FormulaRow::table(),
-        Table::of::<CheckRow<'_>>(),
-        Table::of::<DifferenceRow>(),
-        Table::of::<MapRow>(),
-        Table::of::<CellRow>(),
+        TableDefinition::of::<CheckRow<'_>>(),
+        TableDefinition::of::<DifferenceRow>(),
+        TableDefinition::of::<MapRow>(),
+        TableDefinition::of::<CellRow>(),
     ];
     // The reference also has the tables that need a feature, such as a mirror.
     page.extend(tables(|_| true).into_iter().chain(results).map(section));
@@ -103,7 +103,7 @@ pub fn output_reference() -> String {
 }
 
 /// Documents one CSV file. Leading [`COORDINATES`] are only named, and each other column gets a row.
-fn section(Table { name, doc, columns }: Table) -> String {
+fn section(TableDefinition { name, doc, columns }: TableDefinition) -> String {
     let mut text = format!("\n## {name}.csv\n\n{doc}");
     let leading = columns
         .iter()
@@ -143,7 +143,7 @@ fn events() -> String {
 }
 
 /// Returns the name, the fields and the meaning of one kind of event.
-fn event_row(event: Table) -> [String; 3] {
+fn event_row(event: TableDefinition) -> [String; 3] {
     let mut meaning = event.doc;
     let mut fields = Vec::new();
     for column in event.columns {

@@ -5,14 +5,14 @@
 
 use isrlab_runner::estimates::{Moments, Quantiles};
 use isrlab_runner::{
-    CheckKind, CheckTotal, Comparison, FormulaRecord, Outcome, ProducerRecord, RunRecord,
+    CheckKind, CheckTotal, FormulaRecord, Outcome, ProducerRecord, ProfileComparison, RunRecord,
     Statistic, Status,
 };
 use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::format::{Column, Digits, Millis, Table, text_field};
+use super::format::{ColumnDefinition, Digits, Millis, TableDefinition, text_field};
 use crate::grid::Region;
 use crate::wording::{evidence, unit};
 
@@ -32,12 +32,12 @@ pub(crate) struct SummaryRow {
 
 impl SummaryRow {
     /// Returns the definition of `summary.csv`, with all metrics but without the `omitted` columns.
-    pub(crate) fn table(omitted: &[String]) -> Table {
-        let mut table = Table::of::<Self>();
+    pub(crate) fn table(omitted: &[String]) -> TableDefinition {
+        let mut table = TableDefinition::of::<Self>();
         table.columns.extend(
             METRICS
                 .iter()
-                .map(|metric| Column::new(metric.name, metric.doc)),
+                .map(|metric| ColumnDefinition::new(metric.name, metric.doc)),
         );
         table
             .columns
@@ -82,12 +82,12 @@ pub(crate) struct ProducerRow {
 
 impl ProducerRow {
     /// Returns the definition of `producers.csv`, with the metrics that exist for a single producer.
-    pub(crate) fn table() -> Table {
+    pub(crate) fn table() -> TableDefinition {
         let doc = "The [metrics](#metrics) of its own records.";
         let columns = Subset::METRICS
             .iter()
-            .map(|id| Column::new(id.metric().name, doc));
-        let mut table = Table::of::<Self>();
+            .map(|id| ColumnDefinition::new(id.metric().name, doc));
+        let mut table = TableDefinition::of::<Self>();
         table.columns.extend(columns);
         table
     }
@@ -117,10 +117,11 @@ pub(crate) struct FormulaRow {
 
 impl FormulaRow {
     /// Returns the definition of `formulas.csv`, with the metrics of a reported lag.
-    pub(crate) fn table() -> Table {
+    pub(crate) fn table() -> TableDefinition {
         let doc = "Its [metrics](#metrics).";
-        let columns = Subset::formula_metrics().map(|metric| Column::new(metric.name, doc));
-        let mut table = Table::of::<Self>();
+        let columns =
+            Subset::formula_metrics().map(|metric| ColumnDefinition::new(metric.name, doc));
+        let mut table = TableDefinition::of::<Self>();
         table.columns.extend(columns);
         table
     }
@@ -233,12 +234,12 @@ pub(crate) struct CellRow {
 
 /// The values of one metric over the seeds of a cell.
 #[derive(Default)]
-pub(crate) struct Distribution {
+pub(crate) struct SeedValues {
     moments: Moments,
     quantiles: Quantiles,
 }
 
-impl Distribution {
+impl SeedValues {
     /// Adds the value of one run.
     pub(crate) fn add(&mut self, value: f64) {
         self.moments.add(value);
@@ -247,8 +248,8 @@ impl Distribution {
 }
 
 impl CellRow {
-    pub(crate) fn new(metric: Statistic, distribution: &Distribution) -> Self {
-        let Distribution { moments, quantiles } = distribution;
+    pub(crate) fn new(metric: Statistic, distribution: &SeedValues) -> Self {
+        let SeedValues { moments, quantiles } = distribution;
         let interval = moments.interval(metric);
         // The midpoint of a bin may lie outside the measured range.
         let quantile = |share| {
@@ -303,7 +304,7 @@ pub(crate) struct DifferenceRow {
 }
 
 impl DifferenceRow {
-    pub(crate) fn new(comparison: &Comparison, metric: Statistic) -> Self {
+    pub(crate) fn new(comparison: &ProfileComparison, metric: Statistic) -> Self {
         let pairs = comparison.metric(metric);
         let interval = pairs.interval();
         DifferenceRow {

@@ -18,30 +18,32 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::events::{EventRow, text};
-use super::format::{Digits, Millis, Place, Table};
+use super::format::{Digits, Millis, Place, TableDefinition};
 use crate::run_log::{Impact, RunDetails};
 
 /// Returns the definitions of a run's tables. Some exist only if the cluster has a feature, such as a mirror.
 ///
 /// `any_cluster` gets the test for a feature, and returns whether any cluster of the plan passes it.
-pub(crate) fn tables(any_cluster: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Table> {
+pub(crate) fn tables(
+    any_cluster: impl Fn(fn(&ClusterSpec) -> bool) -> bool,
+) -> Vec<TableDefinition> {
     let mut tables = vec![
-        Table::of::<OverviewRow>(),
-        Table::of::<IncidentRow>(),
+        TableDefinition::of::<OverviewRow>(),
+        TableDefinition::of::<IncidentRow>(),
         EventRow::table(),
-        Table::of::<IsrRow<'_>>(),
-        Table::of::<TimelineRow<'_>>(),
-        Table::of::<LatencyRow>(),
+        TableDefinition::of::<IsrRow<'_>>(),
+        TableDefinition::of::<TimelineRow<'_>>(),
+        TableDefinition::of::<LatencyRow>(),
     ];
 
     if any_cluster(|spec| spec.topics.iter().any(|topic| topic.timestamps.is_some())) {
-        tables.push(Table::of::<TimestampRow<'_>>());
+        tables.push(TableDefinition::of::<TimestampRow<'_>>());
     }
     if any_cluster(|spec| !spec.lag.mirrors.is_empty() || !spec.lag.share_groups.is_empty()) {
-        tables.push(Table::of::<LagRow<'_>>());
+        tables.push(TableDefinition::of::<LagRow<'_>>());
     }
     if any_cluster(ClusterSpec::has_shared_limits) {
-        tables.push(Table::of::<UtilisationRow>());
+        tables.push(TableDefinition::of::<UtilisationRow>());
     }
     tables
 }

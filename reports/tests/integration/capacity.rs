@@ -4,7 +4,7 @@ use isrlab_reports::document::Mark;
 use isrlab_runner::{ExitCode, Plan, Statistic};
 use isrlab_scenarios::Scenario;
 
-use crate::common::{Report, assert_has, run, varied};
+use crate::common::{WrittenReport, assert_has, run, varied};
 
 /// At 5 s, broker 3 is added to the idle topic `cold`. It has 100 MB, and the cards carry 5 MB/s.
 const MOVE: &str = r#"
@@ -43,11 +43,11 @@ pub(crate) fn plan(changes: &[(&str, &str)]) -> Plan {
     Plan::replay(scenario.with_overrides(changes).unwrap(), "t")
 }
 
-fn replay(changes: &[(&str, &str)]) -> Report {
+fn replay(changes: &[(&str, &str)]) -> WrittenReport {
     run(&plan(changes))
 }
 
-fn metric(report: &Report, name: &str) -> Option<f64> {
+fn metric(report: &WrittenReport, name: &str) -> Option<f64> {
     report.results.cells[0]
         .metric(name.parse::<Statistic>().unwrap())
         .mean()
@@ -85,13 +85,13 @@ fn an_unfinished_recovery_has_no_time() {
     assert_has(&report.document.verbose_text(), &["MB to copy"]);
 }
 
-fn replay_text(text: &str) -> Report {
+fn replay_text(text: &str) -> WrittenReport {
     let plan = Plan::replay(Scenario::parse(text, "t").unwrap(), "t");
     run(&plan)
 }
 
 /// Broker 3 loses its disk while the topic takes 1 MB/s.
-fn rebuild(limit: &str) -> Report {
+fn rebuild(limit: &str) -> WrittenReport {
     replay_text(&format!(
         "title = 't'\nduration = '150s'\nbrokers = 3\ncompare = 'kafka-4.4'\n{limit}\n\
          [[topic]]\nname = 't'\nreplicas = [1, 2, 3]\nsize = '50MB'\n\
@@ -279,7 +279,7 @@ fn the_result_counts_skipped_partitions() {
 }
 
 /// Broker 3 is 20 ms away from the other brokers and from a producer of 9 MB/s.
-fn far_rack(settings: &str, producer: &str) -> Report {
+fn far_rack(settings: &str, producer: &str) -> WrittenReport {
     replay_text(&format!(
         "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = 'kafka-3.9'\nracks = ['a', 'b', 'c']\n\
          link.a = {{ racks = ['a', 'c'], latency = '20ms' }}\nlink.b = {{ racks = ['b', 'c'], latency = '20ms' }}\n\

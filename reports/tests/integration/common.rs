@@ -14,7 +14,8 @@ use isrlab_reports::table::{
 };
 use isrlab_runner::folder::{CommandKind, Folder, Manifest, Replace};
 use isrlab_runner::{
-    Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Sampling, Seeds,
+    Cell, CheckKind, CheckTotal, Control, ExitCode, FinishedRun, Parts, Plan, PlanResults,
+    Sampling, Seeds,
 };
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::engine::SimTime;
@@ -22,7 +23,7 @@ use isrlab_sim::event::{
     Cause, Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
     NoObserver, Observer, PartitionIndex, ReplicaSample, Sample, Tee,
 };
-use isrlab_sim::history::{Findings, LatencyQuantiles, Violation};
+use isrlab_sim::history::{Findings, LatencyQuantiles, PartitionViolation};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{Exercised, RunSummary};
 
@@ -86,14 +87,14 @@ pub(crate) fn control(stop: &AtomicBool) -> Control<'_> {
 }
 
 /// The results of a plan, with its tables and figures in a folder.
-pub(crate) struct Report {
-    pub results: Results,
+pub(crate) struct WrittenReport {
+    pub results: PlanResults,
     pub document: Document,
     pub figures: Vec<figure::Figure>,
     folder: tempfile::TempDir,
 }
 
-impl Report {
+impl WrittenReport {
     pub(crate) fn exit_code(&self) -> ExitCode {
         self.results.outcome().exit_code()
     }
@@ -119,7 +120,7 @@ impl Report {
     }
 }
 
-pub(crate) fn run(plan: &Plan) -> Report {
+pub(crate) fn run(plan: &Plan) -> WrittenReport {
     let sampling = match plan.kind {
         CommandKind::Replay => Sampling::Always,
         _ => Sampling::ForChecks,
@@ -134,18 +135,21 @@ pub(crate) fn run(plan: &Plan) -> Report {
 pub(crate) fn scripted(
     plan: &Plan,
     script: impl Fn(&ClusterSpec, u64, &mut dyn Observer) -> RunSummary + Sync,
-) -> Report {
+) -> WrittenReport {
     run_by(plan, &|cell, seed, observer| {
         judged(cell, seed, script(&cell.spec, seed, observer))
     })
 }
 
-fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
+fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> FinishedRun {
     let expectations = ExpectationObserver::new(&cell.scenario, &cell.spec.profile);
-    Run::new(cell, seed, &expectations, summary)
+    FinishedRun::new(cell, seed, &expectations, summary)
 }
 
-fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Sync)) -> Report {
+fn run_by(
+    plan: &Plan,
+    run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> FinishedRun + Sync),
+) -> WrittenReport {
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let mut folder = Folder::claim(
         lab.path(),
@@ -184,9 +188,9 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     let mut tables = RunTables::create(&mut folder, identity, events.as_ref()).unwrap();
     let records = parts.records().map(|record| tables.add(record?));
     let results = if is_replay {
-        Results::of(plan, records).unwrap()
+        PlanResults::of(plan, records).unwrap()
     } else {
-        let mut results = Results::of_sweep(plan, records).unwrap();
+        let mut results = PlanResults::of_sweep(plan, records).unwrap();
         write_differences(&mut folder, &parts, &mut results).unwrap();
         results
     };
@@ -201,7 +205,7 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     for (name, svg) in figures.iter().map(figure::Figure::svg_file) {
         std::fs::write(folder.file(&name), svg).unwrap();
     }
-    Report {
+    WrittenReport {
         document: if is_replay {
             document::replay(&results, &details, &figures, None)
         } else {
@@ -302,7 +306,7 @@ pub(crate) fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
 /// A run that violates a property at 1.5 s.
 pub(crate) fn violating(property: Property) -> RunSummary {
     let (mut summary, at) = (summary(), SimTime::from_millis(1_500));
-    summary.history.violations.push(Violation {
+    summary.history.violations.push(PartitionViolation {
         broker: None,
         property,
         cause: Cause::Unknown,

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_reports::figure::{Data, Marker, Panel, Point, Row};
+use isrlab_reports::figure::{Data, FigureRow, Marker, Panel, Point};
 use itertools::Itertools;
 
-use crate::common::{Report, library, plan_of, run, scripted, summary, varied};
+use crate::common::{WrittenReport, library, plan_of, run, scripted, summary, varied};
 
 #[track_caller]
 fn assert_well_formed(svg: &str) {
@@ -58,7 +58,7 @@ fn odd_names_leave_a_figure_well_formed() {
 
 type Record = BTreeMap<String, String>;
 
-fn panels<'a>(report: &'a Report, name: &str) -> &'a [Panel] {
+fn panels<'a>(report: &'a WrittenReport, name: &str) -> &'a [Panel] {
     &report
         .figures
         .iter()
@@ -81,7 +81,7 @@ fn number(row: &Record, column: &str) -> Option<f64> {
     row[column].parse().ok()
 }
 
-fn points(row: &Row, name: &str) -> Vec<Point> {
+fn points(row: &FigureRow, name: &str) -> Vec<Point> {
     let named = row.series.iter().filter(|series| series.name == name);
     named
         .flat_map(|series| match &series.data {
@@ -92,7 +92,7 @@ fn points(row: &Row, name: &str) -> Vec<Point> {
         .collect()
 }
 
-fn bars(row: &Row, name: &str, lane: f64) -> Vec<(f64, f64)> {
+fn bars(row: &FigureRow, name: &str, lane: f64) -> Vec<(f64, f64)> {
     let named = row.series.iter().filter(|series| series.name == name);
     named
         .flat_map(|series| match &series.data {
@@ -293,7 +293,7 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
 }
 
 /// Sweeps a small flapping map, whose own values are 40 requests/s and a round trip of 400 ms.
-fn small_map(profiles: &[&str], plot: &str) -> Report {
+fn small_map(profiles: &[&str], plot: &str) -> WrittenReport {
     let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml")
         .replacen("2000/s", "40/s", 1)
         .replace("2500us", "200ms");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use isrlab_protocol::properties::Property;
 use isrlab_reports::document;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking};
-use isrlab_runner::{Parts, Plan, Results, Seeds, Status};
+use isrlab_runner::{Parts, Plan, PlanResults, Seeds, Status};
 use isrlab_scenarios::Scenario;
 use serde_json::json;
 
@@ -29,7 +29,7 @@ kinds = ["crash", "pause"]
 "faults.max" = 4
 "#;
 
-fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> Results {
+fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> PlanResults {
     let mut plan = Plan::replay(Scenario::parse(text, "small.toml").unwrap(), "small.toml");
     (plan.seeds, plan.threads) = (Seeds { first: 5, count }, threads);
     let fuzzer = Fuzzer::new(plan, budget, Shrinking::On);

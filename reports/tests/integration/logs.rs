@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use isrlab_logs::{Direction, Logs, Status};
+use isrlab_logs::{IsrChangeStatus, IsrMove, Logs};
 use isrlab_reports::document;
 use itertools::Itertools;
 
@@ -28,14 +28,14 @@ fn facts(logs: &Logs) -> String {
     let known = |value: Option<i64>| value.map_or("?".into(), |value| value.to_string());
     let changes = logs.history.changes.iter().flat_map(|change| {
         let status = match change.status {
-            Status::Confirmed => String::new(),
+            IsrChangeStatus::Confirmed => String::new(),
             status => format!(":{status:?}"),
         };
         change
             .replicas()
             .map(move |(id, direction)| match direction {
-                Direction::Joined => format!("+{id}{status}"),
-                Direction::Left => format!("-{id}{status}"),
+                IsrMove::Joined => format!("+{id}{status}"),
+                IsrMove::Left => format!("-{id}{status}"),
             })
     });
     let elections = logs.history.elections.iter().map(|election| {
@@ -224,7 +224,7 @@ fn without_a_controller_a_removal_is_only_proposed() {
         logs.history
             .changes
             .iter()
-            .all(|change| change.status == Status::Proposed)
+            .all(|change| change.status == IsrChangeStatus::Proposed)
     );
     assert_shows(
         &logs,

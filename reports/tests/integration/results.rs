@@ -53,7 +53,7 @@ fn a_fault_that_never_happened_does_not_pass_strict() {
 
 #[test]
 fn a_violated_property_comes_with_the_command_that_repeats_it() {
-    let property = Property::HighWatermarkMonotonic;
+    let property = Property::HighWatermarkHolds;
     let report = scripted(&plan(&["kafka-0.10.1"], 5), |_, seed, _| match seed {
         1 => summary(),
         _ => violating(property),
@@ -75,7 +75,7 @@ fn a_violated_property_comes_with_the_command_that_repeats_it() {
 #[test]
 fn a_failed_self_check_has_its_own_exit_code() {
     let report = scripted(&plan(&["kafka-0.10.1"], 1), |_, _, _| {
-        violating(Property::HistoryIsConsistent)
+        violating(Property::HistoryAddsUp)
     });
     assert_eq!(report.exit_code() as u8, 5);
     assert_has(&report.document.text(), &["✗", "bug in isrlab"]);
@@ -85,7 +85,7 @@ fn a_failed_self_check_has_its_own_exit_code() {
 fn a_self_check_that_fails_in_a_repetition_names_the_fix() {
     use isrlab_protocol::profile::Defect;
     let report = scripted(&plan(&["kafka-0.10.1"], 1), |_, _, _| {
-        let mut summary = violating(Property::HistoryIsConsistent);
+        let mut summary = violating(Property::HistoryAddsUp);
         summary.history.fixes = vec![Defect::Kafka1211];
         summary
     });

@@ -74,7 +74,7 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
     let plan = plan(TEXT, &["replica.lag.time.max.ms=5s,6s"], 3);
     let report = scripted(&plan, |spec, seed, _| match seed {
         6 if spec.replication.replica_lag_time_max.as_secs() == 6 => {
-            violating(Property::HighWatermarkMonotonic)
+            violating(Property::HighWatermarkHolds)
         }
         7 => RunSummary {
             records_appended: 0,

@@ -13,7 +13,7 @@ use crate::{RunRecord, Statistic};
 
 /// One profile against the baseline, with one value of each varied key.
 #[derive(Clone, Debug, Serialize)]
-pub struct Comparison {
+pub struct ProfileComparison {
     /// The number of the profile's cell. Its runs are those of its [source](crate::Plan::source).
     #[serde(skip)]
     pub cell: usize,
@@ -47,7 +47,7 @@ fn serialize_metrics<S: Serializer>(
     serializer.collect_map(entries.into_iter().collect::<BTreeMap<_, _>>())
 }
 
-impl Comparison {
+impl ProfileComparison {
     /// Returns the pairs in which both runs have a value of `metric`. There may be none.
     pub fn metric(&self, metric: Statistic) -> Pairs {
         self.metrics.get(&metric).copied().unwrap_or_default()

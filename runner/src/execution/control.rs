@@ -1,6 +1,6 @@
 //! Threads, interrupts and progress.
 //!
-//! A caller passes a [`Control`] into long work, to stop it and to receive its [`Progress`].
+//! A caller passes a [`Control`] into long work, to stop it and to receive its [`PlanProgress`].
 //! [`parallel`] spreads numbered tasks over threads, and returns their results in order.
 
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ pub struct ClassicsProgress {
 
 /// The progress of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct Progress {
+pub struct PlanProgress {
     /// The number of runs in the whole plan.
     pub runs: usize,
     /// The number of finished runs, including those of an earlier, interrupted command.
@@ -48,7 +48,7 @@ pub struct Control<'a> {
     /// Interrupts the runs when set.
     pub stop: &'a AtomicBool,
     /// Called often and from any thread, so it must be quick.
-    pub progress: &'a (dyn Fn(&Progress) + Sync),
+    pub progress: &'a (dyn Fn(&PlanProgress) + Sync),
 }
 
 /// Never interrupts, and ignores progress.

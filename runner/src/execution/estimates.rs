@@ -12,7 +12,7 @@ use crate::Statistic;
 
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Interval {
+pub struct ConfidenceInterval {
     /// The lower end, in the unit of the estimate.
     pub low: f64,
     /// The upper end. The estimate need not be in the middle.
@@ -74,13 +74,13 @@ impl Moments {
     }
 
     /// The 95 % interval of the mean: Wilson's for a share of runs, and otherwise Student's.
-    pub fn interval(&self, of: Statistic) -> Option<Interval> {
+    pub fn interval(&self, of: Statistic) -> Option<ConfidenceInterval> {
         if of.is_share() {
             wilson_interval((self.mean * self.count as f64).round() as u64, self.count)
         } else {
             // The interval of a rare count would reach below 0.
             let floor = if self.min()? >= 0.0 { 0.0 } else { f64::MIN };
-            self.mean_interval().map(|interval| Interval {
+            self.mean_interval().map(|interval| ConfidenceInterval {
                 low: interval.low.max(floor),
                 ..interval
             })
@@ -88,10 +88,10 @@ impl Moments {
     }
 
     /// Returns Student's 95 % interval of the mean; `None` with fewer than two observations.
-    fn mean_interval(&self) -> Option<Interval> {
+    fn mean_interval(&self) -> Option<ConfidenceInterval> {
         let deviation = self.standard_deviation()?;
         let half_width = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
-        Some(Interval {
+        Some(ConfidenceInterval {
             low: self.mean - half_width,
             high: self.mean + half_width,
         })
@@ -123,24 +123,24 @@ impl Pairs {
     }
 
     /// The 95 % interval of the mean difference, as in a paired t-test; `None` with fewer than two pairs.
-    pub fn interval(&self) -> Option<Interval> {
+    pub fn interval(&self) -> Option<ConfidenceInterval> {
         self.difference.mean_interval()
     }
 
     /// Returns the side of 0 on which the interval lies.
-    pub fn direction(&self) -> Direction {
+    pub fn direction(&self) -> BaselineComparison {
         match self.interval() {
-            None => Direction::TooFewPairs,
-            Some(interval) if interval.high < 0.0 => Direction::Lower,
-            Some(interval) if interval.low > 0.0 => Direction::Higher,
-            Some(_) => Direction::Unclear,
+            None => BaselineComparison::TooFewPairs,
+            Some(interval) if interval.high < 0.0 => BaselineComparison::Lower,
+            Some(interval) if interval.low > 0.0 => BaselineComparison::Higher,
+            Some(_) => BaselineComparison::Unclear,
         }
     }
 }
 
 /// How a metric under a profile compares with the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Direction {
+pub enum BaselineComparison {
     /// The whole interval is below 0.
     Lower,
     /// The whole interval is above 0.
@@ -151,7 +151,7 @@ pub enum Direction {
     TooFewPairs,
 }
 
-impl Direction {
+impl BaselineComparison {
     /// Returns its words in all outputs.
     pub fn name(self) -> &'static str {
         match self {
@@ -183,7 +183,7 @@ fn t_quantile_975(degrees: u64) -> f64 {
 }
 
 /// Wilson's 95 % interval for a share of `hits` in `total`; `None` if `total` is 0.
-pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
+pub fn wilson_interval(hits: u64, total: u64) -> Option<ConfidenceInterval> {
     if total == 0 {
         return None;
     }
@@ -206,7 +206,7 @@ pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     } else {
         (middle + half_width).min(1.0)
     };
-    Some(Interval { low, high })
+    Some(ConfidenceInterval { low, high })
 }
 
 /// Up to this many distinct values are counted exactly.

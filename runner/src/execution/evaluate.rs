@@ -10,7 +10,7 @@ use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Allowance, Cause, Evaluation};
 use isrlab_sim::history;
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::summary::metric::OverSeeds;
 use isrlab_sim::summary::{
     FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
@@ -139,7 +139,11 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
 }
 
 /// Returns the check of one violation in one partition.
-fn violation_check(cell: &Cell, summary: &RunSummary, found: &history::Violation) -> Check {
+fn violation_check(
+    cell: &Cell,
+    summary: &RunSummary,
+    found: &history::PartitionViolation,
+) -> Check {
     let findings = &summary.history;
     let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
     let status = if is_expected {
@@ -340,12 +344,12 @@ fn is_covered(row: &MainMetric, cell: &Cell, summary: &RunSummary, checks: &[Che
     let tested = checks
         .iter()
         .filter(|check| check.status != Status::NotTested);
-    let is_tested = |invariant: &&Invariant| {
+    let is_tested = |invariant: &&InvariantSpec| {
         let id = CheckId::Invariant(invariant.name.clone());
         tested.clone().any(|check| check.id == id)
     };
     let mut invariants = cell.spec.invariants.iter().filter(is_tested);
-    if row.is_outage() && invariants.any(Invariant::reads_outages) {
+    if row.is_outage() && invariants.any(InvariantSpec::reads_outages) {
         return true;
     }
 
@@ -391,7 +395,7 @@ fn other_harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = Fact> 
     });
 
     // The formulas of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
-    let exact = summary.history.evaluations.get(Property::LagExact);
+    let exact = summary.history.evaluations.get(Property::Exact);
     let others = [
         (Fact::Overload, is_overloaded(summary.at(ReadAt::EndOfLoad))),
         (

@@ -1,4 +1,4 @@
-//! The part of [`Results`](crate::Results) that only `isrlab fuzz` has. [`crate::fuzz`] fills it in.
+//! The part of [`PlanResults`](crate::PlanResults) that only `isrlab fuzz` has. [`crate::fuzz`] fills it in.
 //!
 //! A *classic fault sequence* is a fixed list of faults, which a search tries before the random ones.
 
@@ -8,7 +8,7 @@ use crate::Finding;
 
 /// The results that only a search has.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Search {
+pub struct FuzzFindings {
     /// The classic fault sequences of each profile. Their runs come on top of the plan's.
     pub classics: Vec<ClassicResult>,
     /// The number of simulated events, without the repetitions that confirm causes.

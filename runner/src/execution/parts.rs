@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::execution::folder::{AtomicFile, checksum, read_member};
-use crate::{Cell, Control, Plan, Progress, RunError, RunRecord, parallel, run_unobserved};
+use crate::{Cell, Control, Plan, PlanProgress, RunError, RunRecord, parallel, run_unobserved};
 
 /// A plan has this many parts, unless it has fewer runs or the parts would be too large.
 const PARTS: usize = 256;
@@ -209,7 +209,7 @@ impl<'a, F: Finished> Parts<'a, F> {
             .virtual_ns_done
             .fetch_add(virtual_ns, Ordering::Relaxed);
 
-        (self.control.progress)(&Progress {
+        (self.control.progress)(&PlanProgress {
             runs: self.plan.runs(),
             runs_done: self.runs_resumed + runs_before + runs,
             classics: None,
@@ -323,16 +323,16 @@ impl Parts<'_> {
 }
 
 /// Reads finished runs in any order. It keeps the last part that it has read.
-pub(crate) struct Reader<'a> {
+pub(crate) struct PartReader<'a> {
     parts: &'a Parts<'a>,
     /// The runs of that part. `records` has the finished ones.
     runs: Range<usize>,
     records: Vec<RunRecord>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> PartReader<'a> {
     pub(crate) fn new(parts: &'a Parts<'a>) -> Self {
-        Reader {
+        PartReader {
             parts,
             runs: 0..0,
             records: Vec::new(),

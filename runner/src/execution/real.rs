@@ -7,14 +7,15 @@
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::event::Cause;
-use isrlab_sim::history::Violation;
+use isrlab_sim::history::PartitionViolation;
 use isrlab_sim::summary::metric::OnRealBrokers;
 use isrlab_sim::summary::{METRICS, Metric, RunSummary};
 use serde::Serialize;
 
 use crate::execution::results::no_run_uses;
 use crate::{
-    Cell, Check, CheckId, CheckKind, Gate, Outcome, Plan, Results, Run, RunRecord, Status,
+    Cell, Check, CheckId, CheckKind, FinishedRun, Gate, Outcome, Plan, PlanResults, RunRecord,
+    Status,
 };
 
 /// The reason why a real run has not tested a check.
@@ -27,7 +28,7 @@ fn is_checked(check: &Check) -> bool {
         .any(|&property| check.is(property) && property.observability().is_checked())
 }
 
-/// The facts about runs on real brokers that [`Results`] lacks.
+/// The facts about runs on real brokers that [`PlanResults`] lacks.
 #[derive(Debug, Default, Serialize)]
 pub struct Reproduction {
     /// The version of the build.
@@ -45,15 +46,15 @@ pub struct Reproduction {
     /// How often a controller resigned after an exception in that run.
     pub controller_resignations: usize,
     /// The results of `compared_run` beside their prediction; empty if the simulations did not finish.
-    pub comparison: Vec<Row>,
+    pub comparison: Vec<PredictionRow>,
     /// The most serious violation of a guarantee in the simulation.
     #[serde(skip)]
-    pub simulated: Option<Violation>,
+    pub simulated: Option<PartitionViolation>,
 }
 
 /// One result of a real run beside its prediction.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Row {
+pub struct PredictionRow {
     /// The name of the metric, if there is one.
     /// The time of an event counts from the fault before it, which the name gives.
     pub name: String,
@@ -79,7 +80,7 @@ impl Cell {
     }
 }
 
-impl Results {
+impl PlanResults {
     /// Adds up runs on real brokers, under the one profile of their build.
     /// No seed selects such a run, so only `command` repeats it.
     ///
@@ -90,7 +91,7 @@ impl Results {
         command: String,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let results = Results::add_up(plan, command, records)?;
+        let results = PlanResults::add_up(plan, command, records)?;
 
         let profile = &plan.profiles[0];
         let applies = |expectation: &Expectation| expectation.is_under(profile);
@@ -123,7 +124,7 @@ impl RunRecord {
         let observer = ExpectationObserver::default();
         let ideal_verdicts =
             scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
-        let mut record = Run::new(cell, scenario.seed(), &observer, summary).record;
+        let mut record = FinishedRun::new(cell, scenario.seed(), &observer, summary).record;
 
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
             if !is_observed(metric) {

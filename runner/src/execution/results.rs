@@ -1,6 +1,6 @@
 //! The one result of all commands that do runs, and the steps from which each builds it.
 //!
-//! A *cell* is the runs that differ only in their seed. [`Results`] is built in three steps: the runs of each cell are
+//! A *cell* is the runs that differ only in their seed. [`PlanResults`] is built in three steps: the runs of each cell are
 //! added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
 //! checks of the whole command.
 
@@ -12,12 +12,12 @@ use serde::{Serialize, Serializer};
 use serde_json::json;
 
 use crate::execution::estimates::{Moments, Quantiles};
-use crate::execution::fuzz_results::Search;
-use crate::execution::parts::Reader;
+use crate::execution::fuzz_results::FuzzFindings;
+use crate::execution::parts::PartReader;
 use crate::verdicts::check::RunDigest;
 use crate::{
-    Check, CheckId, CheckKind, CheckTotal, Comparison, Fact, MAIN_METRICS, Outcome, Parts, Plan,
-    RunError, RunRecord, Statistic, Status, Strictness,
+    Check, CheckId, CheckKind, CheckTotal, Fact, MAIN_METRICS, Outcome, Parts, Plan,
+    ProfileComparison, RunError, RunRecord, Statistic, Status, Strictness,
 };
 
 /// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
@@ -26,7 +26,7 @@ const FULL_CELLS_MAX: usize = 1_000;
 
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]
-pub struct Results {
+pub struct PlanResults {
     /// The plan of the runs. If a budget ended a search, this has the seeds that were run.
     #[serde(skip)]
     pub plan: Plan,
@@ -38,7 +38,7 @@ pub struct Results {
     pub cells: Vec<CellResult>,
     /// In a sweep: each further profile against the first, in the order of the cells.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub differences: Vec<Comparison>,
+    pub differences: Vec<ProfileComparison>,
     /// The checks of each cell, and then those of the whole command.
     /// They alone decide the [`outcome`](Self::outcome).
     pub checks: Vec<CheckTotal>,
@@ -49,7 +49,7 @@ pub struct Results {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_simulated: BTreeSet<String>,
     /// `None` unless the scenarios were random.
-    pub search: Option<Search>,
+    pub search: Option<FuzzFindings>,
 }
 
 /// All runs with the same profile and the same varied values.
@@ -211,7 +211,7 @@ impl CellResult {
     }
 }
 
-impl Results {
+impl PlanResults {
     /// For a saved counterexample: returns a profile that repeats it, and its violation as a clause.
     ///
     /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states,
@@ -237,7 +237,7 @@ impl Results {
         plan: &Plan,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = Results::add_up(plan, plan.replay_command(), records)?;
+        let mut results = PlanResults::add_up(plan, plan.replay_command(), records)?;
         plan.set_violation_commands(&mut results.checks);
 
         results.use_seeds_of_failures();
@@ -276,7 +276,7 @@ impl Results {
         command: String,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = Results::new(plan, command);
+        let mut results = PlanResults::new(plan, command);
         let mut cell = CellResult::default();
         let mut totals = Vec::new();
 
@@ -304,7 +304,7 @@ impl Results {
     }
 
     pub(crate) fn new(plan: &Plan, command: String) -> Self {
-        Results {
+        PlanResults {
             plan: plan.clone(),
             command,
             runs_finished: 0,
@@ -539,11 +539,11 @@ impl Results {
     pub fn compare(
         &mut self,
         parts: &Parts<'_>,
-        mut write: impl FnMut(&Comparison) -> Result<(), RunError>,
+        mut write: impl FnMut(&ProfileComparison) -> Result<(), RunError>,
     ) -> Result<(), RunError> {
         let plan = &self.plan;
-        let mut baselines = Reader::new(parts);
-        let mut others = Reader::new(parts);
+        let mut baselines = PartReader::new(parts);
+        let mut others = PartReader::new(parts);
 
         for cell in 0..plan.cells() {
             // The cells with the same varied values are consecutive, in the order of the profiles.
@@ -558,7 +558,7 @@ impl Results {
                     axis.values()[value].text().to_owned(),
                 )
             });
-            let mut comparison = Comparison {
+            let mut comparison = ProfileComparison {
                 cell,
                 profile: plan.profile(cell).name().to_owned(),
                 baseline: plan.profile(baseline).name().to_owned(),

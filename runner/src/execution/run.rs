@@ -20,14 +20,14 @@ use crate::verdicts::check::RunDigest;
 use crate::{Cell, Check, Fact, Outcome, RunError, Statistic, Status, Strictness};
 
 /// A run that reached its end.
-pub struct Run {
+pub struct FinishedRun {
     /// The metrics and the checks.
     pub record: RunRecord,
     /// The simulator's totals, and the findings of the history checker.
     pub summary: RunSummary,
 }
 
-impl Run {
+impl FinishedRun {
     /// Evaluates the metrics and the checks. `expectations` has observed the run.
     pub fn new(
         cell: &Cell,
@@ -76,7 +76,7 @@ impl Run {
             not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
             files: Vec::new(),
         };
-        Run { record, summary }
+        FinishedRun { record, summary }
     }
 }
 
@@ -294,7 +294,7 @@ pub fn run(
     sampling: Sampling,
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
-) -> Result<Option<Run>, RunError> {
+) -> Result<Option<FinishedRun>, RunError> {
     let scenario = &cell.scenario;
     let profile = &cell.spec.profile;
     let needs_samples = scenario
@@ -307,7 +307,7 @@ pub fn run(
     let mut expectations = ExpectationObserver::new(scenario, profile);
     let observer = &mut Tee::new(&mut expectations, observer);
     let summary = simulate(&cell.spec, seed, sample_every, observer, keep_going)?;
-    Ok(summary.map(|summary| Run::new(cell, seed, &expectations, summary)))
+    Ok(summary.map(|summary| FinishedRun::new(cell, seed, &expectations, summary)))
 }
 
 /// Like [`run`], and returns only the record.

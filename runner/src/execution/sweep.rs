@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use isrlab_scenarios::{Axis, VaryError};
 
 use crate::execution::folder::CommandKind;
-use crate::{CheckKind, Outcome, Plan, Results, RunError, RunRecord, options};
+use crate::{CheckKind, Outcome, Plan, PlanResults, RunError, RunRecord, options};
 
 /// The default number of seeds of a sweep that has expectations.
 const SEEDS_WITH_EXPECTATIONS: u64 = 20;
@@ -70,8 +70,8 @@ impl Plan {
     }
 }
 
-impl Results {
-    /// Like [`Results::of`]. If the scenario has expectations, a cell passes only if one of them applies.
+impl PlanResults {
+    /// Like [`PlanResults::of`]. If the scenario has expectations, a cell passes only if one of them applies.
     ///
     /// # Errors
     /// The first error among `records`.
@@ -79,7 +79,7 @@ impl Results {
         plan: &Plan,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = Results::of(plan, records)?;
+        let mut results = PlanResults::of(plan, records)?;
         results.command = plan.sweep_command();
 
         let expectations = results.of_kind(CheckKind::Expectation);

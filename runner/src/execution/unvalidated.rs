@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{Cause, Resource};
 use isrlab_sim::spec::{
-    self, BrokerFault, ClusterSpec, Command, Device, Effect, FaultSpec, Impairment, ManualElection,
-    Node, PartitionAction, Target,
+    self, BrokerFault, ClusterSpec, Device, FaultEffect, FaultSpec, Impairment, ManualElection,
+    Node, OperatorCommand, PartitionAction, Target,
 };
 use isrlab_sim::summary::RunSummary;
 use itertools::Itertools;
@@ -49,7 +49,7 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
     let loses_disk = started_faults(spec, summary).any(|fault| {
         matches!(
             fault.effect,
-            Effect::Brokers(_, BrokerFault::Stop(spec::Stop::DiskLoss, _))
+            FaultEffect::Brokers(_, BrokerFault::Stop(spec::Stop::DiskLoss, _))
         )
     });
     if has_combined_nodes && loses_disk {
@@ -111,13 +111,13 @@ fn started_faults<'a>(
 }
 
 /// Whether a broker stops responding to another, without closing their connection.
-fn silences_broker(spec: &ClusterSpec, effect: &Effect) -> bool {
+fn silences_broker(spec: &ClusterSpec, effect: &FaultEffect) -> bool {
     match effect {
-        Effect::Brokers(
+        FaultEffect::Brokers(
             _,
             BrokerFault::Pause(_) | BrokerFault::Stop(spec::Stop::PowerLoss(_), _),
         ) => true,
-        Effect::Links {
+        FaultEffect::Links {
             links,
             how: impairment,
             ..
@@ -183,12 +183,12 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
 /// The match lists every effect, so that the compiler asks about a new one.
 fn part_of_fault(
     spec: &ClusterSpec,
-    effect: &Effect,
+    effect: &FaultEffect,
     handover: Option<&'static str>,
 ) -> Option<&'static str> {
-    use {BrokerFault::*, Command::*, PartitionAction::*};
+    use {BrokerFault::*, OperatorCommand::*, PartitionAction::*};
     match effect {
-        Effect::Brokers(target, fault) => match *fault {
+        FaultEffect::Brokers(target, fault) => match *fault {
             DiskDelay { .. }
             | Limit {
                 device: Device::Disk,
@@ -213,35 +213,35 @@ fn part_of_fault(
             | SessionExpiry
             | Heartbeat => None,
         },
-        Effect::Links {
+        FaultEffect::Links {
             how: Impairment::Loss(_),
             ..
         } => Some("packet loss"),
-        Effect::Links {
+        FaultEffect::Links {
             how: Impairment::Jitter(_),
             ..
         } => Some("irregular delays"),
-        Effect::Partition(_, OffloadRecords) => Some("tiered storage"),
-        Effect::Controller(..) if spec.profile.controller.has_zookeeper() => {
+        FaultEffect::Partition(_, OffloadRecords) => Some("tiered storage"),
+        FaultEffect::Controller(..) if spec.profile.controller.has_zookeeper() => {
             Some("the failover of a ZooKeeper controller")
         }
-        Effect::Restarts(_, how) if !how.crashes && !how.replaces_disk => handover,
-        Effect::Admin(PreferLeader(..) | Elect(_, ManualElection::Preferred) | Reassign(_)) => {
-            handover
-        }
-        Effect::Admin(
+        FaultEffect::Restarts(_, how) if !how.crashes && !how.replaces_disk => handover,
+        FaultEffect::Admin(
+            PreferLeader(..) | Elect(_, ManualElection::Preferred) | Reassign(_),
+        ) => handover,
+        FaultEffect::Admin(
             Elect(_, ManualElection::Unclean) | CancelReassignment(_) | SetMinIsr(..),
         )
-        | Effect::Links {
+        | FaultEffect::Links {
             how: Impairment::Stall | Impairment::Drop | Impairment::Delay(_),
             ..
         }
-        | Effect::Partition(_, DeleteRecords | EmptyIsrChange)
-        | Effect::Controller(..)
-        | Effect::Restarts(..)
-        | Effect::Hold { .. }
-        | Effect::Mirror { .. }
-        | Effect::ShareWrites { .. } => None,
+        | FaultEffect::Partition(_, DeleteRecords | EmptyIsrChange)
+        | FaultEffect::Controller(..)
+        | FaultEffect::Restarts(..)
+        | FaultEffect::Hold { .. }
+        | FaultEffect::Mirror { .. }
+        | FaultEffect::ShareWrites { .. } => None,
     }
 }
 
@@ -273,7 +273,7 @@ fn wakes_as_leader(spec: &ClusterSpec, target: &Target, length: SimDuration) -> 
 fn has_fast_card(spec: &ClusterSpec, faults: &[&FaultSpec], id: i32) -> bool {
     let broker = spec.brokers.iter().filter(|broker| broker.id == id);
     let fault_limits = faults.iter().map(|fault| match &fault.effect {
-        Effect::Brokers(
+        FaultEffect::Brokers(
             target,
             BrokerFault::Limit {
                 device: Device::Card,

@@ -12,7 +12,7 @@ pub use isrlab_scenarios::{Margin, Measurement, Side, Status};
 use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
 
-use crate::verdicts::explanation::{Change, Explanation};
+use crate::verdicts::explanation::{Explanation, RunDifference};
 use crate::{CheckId, CheckKind, ExitCode, Fact};
 
 /// The effect of a check on a command. The greatest of all checks decides.
@@ -155,7 +155,7 @@ pub struct Check {
     /// The list is empty if an operator has requested an unclean election.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowing_settings: Option<Vec<Safeguard>>,
-    /// The changes with which it holds. Only a failed total has them, after [`Results::explain`](crate::Results::explain).
+    /// The changes with which it holds. Only a failed total has them, after [`PlanResults::explain`](crate::PlanResults::explain).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Box<Explanation>>,
 }
@@ -391,7 +391,7 @@ impl Check {
     }
 
     /// Returns the changes that an experiment has confirmed.
-    pub fn confirmed_changes(&self) -> impl Iterator<Item = &Change> {
+    pub fn confirmed_changes(&self) -> impl Iterator<Item = &RunDifference> {
         self.explanation
             .iter()
             .flat_map(|explanation| explanation.confirmed())
@@ -402,7 +402,7 @@ impl Check {
     pub fn cause_label(&self) -> Option<String> {
         let cause = self.cause?;
         let rule = self.confirmed_changes().find_map(|change| match change {
-            Change::WithoutRule(name) if cause == Cause::Unknown => Some(name),
+            RunDifference::WithoutRule(name) if cause == Cause::Unknown => Some(name),
             _ => None,
         });
         Some(rule.map_or(cause.name().to_owned(), |name| format!("the rule {name}")))

@@ -11,7 +11,7 @@ pub struct Explanation {
     /// The changes with which the check was tested and held.
     pub holds_with: Vec<Remedy>,
     /// The changes that did not help, or that helped only by chance.
-    pub fails_with: Vec<Change>,
+    pub fails_with: Vec<RunDifference>,
     /// The settings of the user that were not changed, each with the reason.
     pub untried: Vec<Untried>,
     /// The bugs that occurred in the failed run, if a repetition with their fixes could not test the check.
@@ -50,7 +50,7 @@ pub struct Spread {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Remedy {
     /// The one difference from the failed run.
-    pub change: Change,
+    pub change: RunDifference,
     /// The seeds with which it worked: one or two that had failed, or all seeds of the test against chance.
     pub seeds: Vec<u64>,
     /// The seed of another failed run, if the change did not help there.
@@ -64,7 +64,7 @@ pub struct Remedy {
 /// One difference between a run and its repetition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Change {
+pub enum RunDifference {
     /// A setting has an earlier value. The fields are those of a [`Reversal`](isrlab_scenarios::Reversal).
     Setting {
         /// The name of the setting.
@@ -97,19 +97,19 @@ pub enum Change {
     },
 }
 
-impl Change {
+impl RunDifference {
     /// Whether it changes a value of the scenario, and not the code of Kafka.
     pub(crate) fn is_setting(&self) -> bool {
         matches!(
             self,
-            Change::Setting { .. } | Change::WithoutOverride { .. }
+            RunDifference::Setting { .. } | RunDifference::WithoutOverride { .. }
         )
     }
 }
 
 impl Explanation {
     /// Returns the changes that helped in each run in which they were tried.
-    pub fn confirmed(&self) -> impl Iterator<Item = &Change> {
+    pub fn confirmed(&self) -> impl Iterator<Item = &RunDifference> {
         let confirmed = self
             .holds_with
             .iter()
@@ -118,7 +118,7 @@ impl Explanation {
     }
 
     /// Returns the changes that a user can follow.
-    pub fn advice(&self) -> impl Iterator<Item = &Change> {
+    pub fn advice(&self) -> impl Iterator<Item = &RunDifference> {
         let advice = self.holds_with.iter().filter(|remedy| remedy.is_advice());
         advice.map(|remedy| &remedy.change)
     }

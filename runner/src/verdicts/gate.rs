@@ -5,7 +5,7 @@
 //! property was tested.
 
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownName};
+use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownCheckName};
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,7 @@ impl Gate {
     /// # Errors
     /// If a name is unknown, or both required and allowed.
     pub fn validate(&self, names: &CheckNames<'_>) -> Result<(), RunError> {
-        let refuse = |option: &str, error: UnknownName| {
+        let refuse = |option: &str, error: UnknownCheckName| {
             let help = error.help.map_or(String::new(), |help| format!("; {help}"));
             RunError::refused(format!(
                 "{option}: {}{help}\n  accepted: {}",
@@ -81,7 +81,7 @@ impl Gate {
         };
 
         let loss = finding.is_risk().then(|| Finding {
-            property: Property::AcknowledgedIsKept.name().to_owned(),
+            property: Property::CommittedIsKept.name().to_owned(),
             ..finding.clone()
         });
         let matches = |name: &String| {

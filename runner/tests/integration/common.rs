@@ -88,8 +88,8 @@ impl Case {
     }
 
     /// Runs with this many sampling times. The last is the end of the run.
-    pub(crate) fn record(&self, samples: u64) -> (Recording, RunSummary) {
-        let mut recording = Recording::default();
+    pub(crate) fn record(&self, samples: u64) -> (RunRecorder, RunSummary) {
+        let mut recording = RunRecorder::default();
         let summary = self.run(&mut recording, Some(self.0.duration() / samples));
         (recording, summary)
     }
@@ -288,10 +288,10 @@ pub(crate) fn assert_explained(summary: &RunSummary) {
 }
 
 #[derive(Default)]
-pub(crate) struct Recording {
+pub(crate) struct RunRecorder {
     pub changes: Vec<IsrChange>,
     pub samples: Vec<Snapshot>,
-    pub history: Vec<(SimTime, Fact)>,
+    pub history: Vec<(SimTime, HistoryEvent)>,
 }
 
 /// One partition at a sampling time.
@@ -307,13 +307,13 @@ pub(crate) struct Snapshot {
 
 /// An event that the history checker consumes.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Fact {
+pub(crate) enum HistoryEvent {
     Change(Change),
     Record(RecordEvent),
     Evidence(Evidence),
 }
 
-impl Observer for Recording {
+impl Observer for RunRecorder {
     fn interest(&self) -> Interest {
         Interest {
             records: true,
@@ -328,7 +328,8 @@ impl Observer for Recording {
                 if let Change::Isr(change) = change {
                     self.changes.push(change.clone());
                 }
-                self.history.push((at, Fact::Change(change.clone())));
+                self.history
+                    .push((at, HistoryEvent::Change(change.clone())));
             }
             Event::Sample(sample) => {
                 self.samples.push(Snapshot {
@@ -340,8 +341,8 @@ impl Observer for Recording {
                     replicas: sample.replicas.to_vec(),
                 });
             }
-            Event::Record(event) => self.history.push((at, Fact::Record(*event))),
-            Event::Evidence(event) => self.history.push((at, Fact::Evidence(*event))),
+            Event::Record(event) => self.history.push((at, HistoryEvent::Record(*event))),
+            Event::Evidence(event) => self.history.push((at, HistoryEvent::Evidence(*event))),
             _ => {}
         }
     }
@@ -355,8 +356,8 @@ pub(crate) fn assert_same<T: PartialEq + fmt::Debug>(left: &[T], right: &[T]) {
     assert_eq!(left.len(), right.len());
 }
 
-impl Recording {
-    pub(crate) fn assert_same(&self, other: &Recording) {
+impl RunRecorder {
+    pub(crate) fn assert_same(&self, other: &RunRecorder) {
         assert_same(&self.history, &other.history);
         assert_same(&self.changes, &other.changes);
         assert_same(&self.samples, &other.samples);

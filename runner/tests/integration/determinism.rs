@@ -45,7 +45,7 @@ impl Observer for Tracer {
 /// Asserts that a trace changes nothing. Returns the steps of leaders with and without it.
 fn compare_with_trace(case: &Case) -> (u64, u64) {
     let [traced, plain] = [true, false].map(|is_traced| {
-        let mut recording = Recording::default();
+        let mut recording = RunRecorder::default();
         let mut tracer = Tracer {
             is_traced,
             ..Tracer::default()

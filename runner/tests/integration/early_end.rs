@@ -1,7 +1,7 @@
 //! A run of the fuzzer that ends after the recovery has the findings of the whole run.
 
 use isrlab_runner::fuzz::{Corpus, Generator, random_cluster, shorten};
-use isrlab_runner::{Finding, Plan, Run, Sampling, run};
+use isrlab_runner::{Finding, FinishedRun, Plan, Sampling, run};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::NoObserver;
@@ -10,7 +10,7 @@ use isrlab_sim::history::Recovery;
 /// The position of a seed that always runs whole.
 const WHOLE: u64 = 31;
 
-fn run_at(scenario: &Scenario, index: u64) -> Run {
+fn run_at(scenario: &Scenario, index: u64) -> FinishedRun {
     let mut cell = Plan::replay(scenario.clone(), "t").prepare(0).unwrap();
     shorten(&mut cell, index);
     let run = run(

@@ -82,7 +82,7 @@ fn the_lag_of_a_share_group_is_tested_with_offset_resets_and_failing_jobs() {
                 || with_failing_job == 0 && group.release_times == Some(5))
         {
             let history = case.run(&mut NoObserver, None).history;
-            if history.evaluations.get(Property::LagExact) == Some(true.into()) {
+            if history.evaluations.get(Property::Exact) == Some(true.into()) {
                 with_reset += u32::from(!group.alter_at.is_empty());
                 with_failing_job += u32::from(group.release_times == Some(5));
             }
@@ -223,24 +223,24 @@ const WITH_PREMISE: [Property; 31] = {
         RetentionKeepsRecent,
         FollowsLogStart,
         WithinDeliveryLimit,
-        ArchivedForReason,
+        ArchivedForAReason,
         OnlyHolderAcknowledges,
         RetryIsRecognised,
-        LagNeverUnderstated,
-        LagNeverNegative,
-        LagMonotone,
-        LagRiseIsReal,
-        LagReachesZero,
-        LagNeverOverstated,
+        NeverUnderstated,
+        NeverNegative,
+        Monotone,
+        RiseIsReal,
+        ReachesZero,
+        NeverOverstated,
         CommitsAcknowledged,
         ValidIsAccepted,
         RejectedLeavesLog,
-        WholeBatch,
+        WholeBatchOrNothing,
         RecordTime,
         BatchTime,
-        LagExact,
+        Exact,
         StartOffsetNeverBack,
-        NoRecordSkipped,
+        NoRecordLost,
         AcquiredUntilExpiry,
     ]
 };

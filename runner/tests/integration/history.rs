@@ -161,11 +161,11 @@ fn broken_rules_violate_guarantees() {
         ),
         (
             NoHighWatermarkCheck,
-            AcknowledgedIsKept,
+            CommittedIsKept,
             &[LinkStall, Election, Shutdown],
         ),
-        (NoUncleanCheck, LogsAgree, &[PowerLoss, DiskLoss]),
-        (NoMinIsrGuard, ReadIsKept, &[Crash, Partition]),
+        (NoUncleanCheck, NoDivergence, &[PowerLoss, DiskLoss]),
+        (NoMinIsrGuard, ReadConsistent, &[Crash, Partition]),
         (Kafka13173, FencedNotInIsr, &[Crash, ControllerFailover]),
         (
             Kafka16452,

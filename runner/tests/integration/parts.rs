@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use isrlab_runner::fuzz::{Campaign, Fuzzer, Shrinking};
 use isrlab_runner::{
-    Control, ExitCode, Parts, Plan, Progress, Results, RunError, Seeds, parallel, run_unobserved,
+    Control, ExitCode, Parts, Plan, PlanProgress, PlanResults, RunError, Seeds, parallel,
+    run_unobserved,
 };
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
@@ -56,7 +57,7 @@ fn an_interrupted_plan_repeats_no_run() {
             }))
         });
         ran.unwrap();
-        let mut results = Results::of(&plan, parts.records()).unwrap();
+        let mut results = PlanResults::of(&plan, parts.records()).unwrap();
 
         // Only the seeds that both profiles have finished form pairs.
         results.compare(&parts, |_| Ok(())).unwrap();
@@ -84,7 +85,7 @@ fn an_interrupted_plan_repeats_no_run() {
 fn progress_reaches_the_total() {
     let (lab, last) = (
         tempfile::tempdir().unwrap(),
-        Mutex::new(Progress::default()),
+        Mutex::new(PlanProgress::default()),
     );
     let control = Control {
         stop: &AtomicBool::new(false),

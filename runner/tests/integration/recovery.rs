@@ -19,7 +19,7 @@ fn stop_arrivals(producer: &mut Producer, time: SimDuration) {
 
 /// Asserts that every partition ends with a leader, a full ISR and equal logs. The recording has
 /// only the samples of that moment.
-fn assert_in_sync(case: &Case) -> (Recording, RunSummary) {
+fn assert_in_sync(case: &Case) -> (RunRecorder, RunSummary) {
     let (mut recording, summary) = case.record(1);
     assert_explained(&summary);
     let last = &mut recording.samples;

@@ -10,7 +10,9 @@ use std::path::Path;
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::ClientProfile;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking};
-use isrlab_runner::{CheckKind, Control, Outcome, Parts, Plan, Results, Run, Sampling, Status};
+use isrlab_runner::{
+    CheckKind, Control, FinishedRun, Outcome, Parts, Plan, PlanResults, Sampling, Status,
+};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -213,7 +215,7 @@ fn limit_outages(file: &mut ScenarioFile, limit_ms: u64) {
 }
 
 /// Does what `isrlab replay --strict` does.
-fn replay(scenario: &Scenario) -> (Run, Results) {
+fn replay(scenario: &Scenario) -> (FinishedRun, PlanResults) {
     let plan = Plan {
         strict: true,
         ..Plan::replay(scenario.clone(), "case")
@@ -227,17 +229,17 @@ fn replay(scenario: &Scenario) -> (Run, Results) {
         &mut |_| true,
     );
     let run = run.unwrap().unwrap();
-    let Ok(results) = Results::of::<Infallible>(&plan, [Ok(run.record.clone())]);
+    let Ok(results) = PlanResults::of::<Infallible>(&plan, [Ok(run.record.clone())]);
     (run, results)
 }
 
-fn status(run: &Run, kind: CheckKind) -> Status {
+fn status(run: &FinishedRun, kind: CheckKind) -> Status {
     let check = run.record.checks.iter().find(|check| check.kind == kind);
     check.unwrap().status
 }
 
 /// Returns the checks that `--strict` rejects, except those about the generator's idle faults and settings.
-fn objections(results: &Results) -> Vec<String> {
+fn objections(results: &PlanResults) -> Vec<String> {
     let rejected = results.checks.iter().filter(|total| {
         total.outcome > Outcome::Skipped
             && !matches!(total.check.kind, CheckKind::Fault | CheckKind::Setting)
@@ -317,7 +319,7 @@ fn a_comment_a_name_or_a_default_changes_no_verdict() {
 }
 
 /// Does what `isrlab fuzz --strict --seeds 1` does.
-fn fuzz(scenario: &Scenario) -> Results {
+fn fuzz(scenario: &Scenario) -> PlanResults {
     let plan = Plan {
         strict: true,
         ..Plan::replay(scenario.clone(), "case")

@@ -29,8 +29,8 @@ use crate::check_names::CheckNames;
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::{
-    Check, Condition, EventCheck, Expectation, RunQuantity, SampleCheck, SampleQuantity, Series,
-    Subject,
+    ChangeSeries, EventCheck, Expectation, ExpectationTest, ParsedCondition, RunQuantity,
+    SampleCheck, SampleQuantity, SampleScope,
 };
 use crate::expression::parse;
 use crate::expression::words;
@@ -91,7 +91,7 @@ pub(super) fn build(
             subject: table.of.clone(),
             check: match builder.check() {
                 // An override may have removed something that a dropped expectation names.
-                Err(_) if is_dropped => Check::Invalid,
+                Err(_) if is_dropped => ExpectationTest::Invalid,
                 check => check?,
             },
             span: at.span,
@@ -161,7 +161,7 @@ impl CheckBuilder<'_> {
     }
 
     /// Parses the condition in `given`, which can name faults and metrics.
-    fn given(&self, text: &str) -> Result<Condition<RunQuantity>, Problem> {
+    fn given(&self, text: &str) -> Result<ParsedCondition<RunQuantity>, Problem> {
         let faults = self
             .blueprint
             .faults
@@ -182,7 +182,7 @@ impl CheckBuilder<'_> {
     }
 
     /// Builds the type of check that the table's keys choose.
-    fn check(&self) -> Result<Check, Problem> {
+    fn check(&self) -> Result<ExpectationTest, Problem> {
         let CheckBuilder { table, at, .. } = *self;
         if let Some(text) = &table.holds {
             self.allow_only("holds", &["of", "at"])?;
@@ -232,7 +232,7 @@ impl CheckBuilder<'_> {
     }
 
     /// Builds the check that a partition violates the property `name` at `time`.
-    fn violates_at(&self, name: &str, time: Duration) -> Result<Check, Problem> {
+    fn violates_at(&self, name: &str, time: Duration) -> Result<ExpectationTest, Problem> {
         self.allow_only("at", &["violates", "of"])?;
         let name = choose(
             name,
@@ -241,7 +241,7 @@ impl CheckBuilder<'_> {
             self.at.entry("violates"),
         )?;
         let partition = self.partition(self.table.of.as_deref())?;
-        Ok(Check::ViolatesAt {
+        Ok(ExpectationTest::ViolatesAt {
             name,
             partition: self.blueprint.global_partition(partition),
             at: self.sample_time(time)?,
@@ -249,11 +249,11 @@ impl CheckBuilder<'_> {
     }
 
     /// Builds the check that the run violates the invariant or property `name`.
-    fn violates(&self, name: &str) -> Result<Check, Problem> {
+    fn violates(&self, name: &str) -> Result<ExpectationTest, Problem> {
         let invariants = || self.blueprint.file.invariant_names();
         if invariants().any(|invariant| invariant == name) {
             self.allow_only("violates", &[])?;
-            return Ok(Check::ViolatesInvariant(name.to_owned()));
+            return Ok(ExpectationTest::ViolatesInvariant(name.to_owned()));
         }
 
         self.allow_only("violates", &["cause"])?;
@@ -268,7 +268,7 @@ impl CheckBuilder<'_> {
             .cause
             .as_ref()
             .map(|cause| choose(cause, Cause::all(), Cause::name, self.at.entry("cause")));
-        Ok(Check::Violates(property, cause.transpose()?))
+        Ok(ExpectationTest::Violates(property, cause.transpose()?))
     }
 
     /// Parses the condition in `holds`, which can use `names`. An error shows `help`, if there is any.
@@ -277,7 +277,7 @@ impl CheckBuilder<'_> {
         text: &str,
         names: impl Iterator<Item = (String, Q)>,
         help: Option<String>,
-    ) -> Result<Condition<Q>, Problem> {
+    ) -> Result<ParsedCondition<Q>, Problem> {
         let misplaced = text
             .contains("fault(")
             .then(|| "fault(…) belongs in `given`".to_owned());
@@ -288,7 +288,7 @@ impl CheckBuilder<'_> {
     }
 
     /// Builds the check of a condition on the metrics of the whole run.
-    fn metrics(&self, text: &str) -> Result<Check, Problem> {
+    fn metrics(&self, text: &str) -> Result<ExpectationTest, Problem> {
         let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
         let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
         let condition = self.holds(text, metric_names(), help)?;
@@ -304,7 +304,7 @@ impl CheckBuilder<'_> {
         let subset = of
             .map(|of| self.subset(of, &condition.metrics()))
             .transpose()?;
-        Ok(Check::Metrics { condition, subset })
+        Ok(ExpectationTest::Metrics { condition, subset })
     }
 
     /// Returns the results that `of` names. They must have all `metrics`.
@@ -419,9 +419,9 @@ impl CheckBuilder<'_> {
     }
 
     /// Builds the check of a condition on the subject's sample at `time`.
-    fn sample(&self, text: &str, time: Duration) -> Result<Check, Problem> {
+    fn sample(&self, text: &str, time: Duration) -> Result<ExpectationTest, Problem> {
         let subject = self.subject()?;
-        if time.0.is_zero() && !matches!(subject, Subject::Partition { .. }) {
+        if time.0.is_zero() && !matches!(subject, SampleScope::Partition { .. }) {
             let accepted = format!(
                 "{} or later, when lags are first sampled",
                 self.blueprint.sample_every
@@ -439,7 +439,7 @@ impl CheckBuilder<'_> {
         let help =
             misplaced.map(|metric| format!("{} is about the whole run; remove `at`", metric.name));
         let broker_without_replica = match &subject {
-            Subject::Partition { brokers, .. } => {
+            SampleScope::Partition { brokers, .. } => {
                 broker_ids_in(text).find(|id| !brokers.contains(id))
             }
             _ => None,
@@ -448,7 +448,7 @@ impl CheckBuilder<'_> {
             .map(|id: i32| format!("broker {id} has no replica of this partition"));
 
         let condition = self.holds(text, names, help.or(replica_help))?;
-        Ok(Check::Sample(SampleCheck {
+        Ok(ExpectationTest::Sample(SampleCheck {
             subject,
             at: self.sample_time(time)?,
             condition,
@@ -457,7 +457,7 @@ impl CheckBuilder<'_> {
 
     /// Parses `of` as the subject of a sample. That is a partition such as `orders-0`, or a reader:
     /// `mirror NAME` or `share-group NAME`, with an optional `by FORMULA` and an optional `on PARTITION`.
-    fn subject(&self) -> Result<Subject, Problem> {
+    fn subject(&self) -> Result<SampleScope, Problem> {
         let blueprint = self.blueprint;
         let of = self.table.of.as_deref().unwrap_or_default();
         let (reader, partition) = match of.rsplit_once(" on ") {
@@ -487,7 +487,7 @@ impl CheckBuilder<'_> {
             Some(name) => choose(name, &formulas, Formula::name, self.at.entry("of"))?.clone(),
             None => Formula::recommended(kind),
         };
-        Ok(Subject::Reader {
+        Ok(SampleScope::Reader {
             kind,
             name: name.to_owned(),
             formula,
@@ -520,10 +520,10 @@ impl CheckBuilder<'_> {
     }
 
     /// Returns the partition in `of` as the subject of a sample.
-    fn partition_subject(&self) -> Result<Subject, Problem> {
+    fn partition_subject(&self) -> Result<SampleScope, Problem> {
         let blueprint = self.blueprint;
         let partition = self.partition(self.table.of.as_deref())?;
-        Ok(Subject::Partition {
+        Ok(SampleScope::Partition {
             brokers: blueprint.replicas(partition, &blueprint.faults),
             index: blueprint.global_partition(partition),
         })
@@ -594,7 +594,7 @@ impl CheckBuilder<'_> {
     }
 
     /// Builds the check of a partition's ISR changes and elections.
-    fn events(&self) -> Result<Check, Problem> {
+    fn events(&self) -> Result<ExpectationTest, Problem> {
         let blueprint = self.blueprint;
         let partition = self.partition(self.table.of.as_deref())?;
         let replicas = blueprint.replicas(partition, &blueprint.faults);
@@ -603,7 +603,7 @@ impl CheckBuilder<'_> {
         for (events, at) in self.at.zip("events", &self.table.events) {
             series.push(self.series(events, &replicas, at)?);
         }
-        Ok(Check::Events(EventCheck {
+        Ok(ExpectationTest::Events(EventCheck {
             partition: blueprint.global_partition(partition),
             within: self.table.within.unwrap_or_default().0,
             series,
@@ -616,7 +616,7 @@ impl CheckBuilder<'_> {
         events: &ExpectedEvents,
         replicas: &[i32],
         at: &Location,
-    ) -> Result<Series, Problem> {
+    ) -> Result<ChangeSeries, Problem> {
         at.forbid_both(["leaders", "broker"])?;
         if let Some(id) = events.broker {
             check_replica(id, replicas, at, "broker")?;
@@ -635,7 +635,7 @@ impl CheckBuilder<'_> {
             return Err(at.problem(message));
         }
         let first_leader = replicas[0];
-        Ok(Series::new(events.clone(), first_leader))
+        Ok(ChangeSeries::new(events.clone(), first_leader))
     }
 }
 
@@ -659,7 +659,7 @@ fn condition<Q: Quantity>(
     text: &str,
     names: impl Iterator<Item = (String, Q)>,
     at: &Location,
-) -> Result<Condition<Q>, Problem> {
+) -> Result<ParsedCondition<Q>, Problem> {
     let names = names
         .map(|(name, quantity)| (name, Expression::Quantity(quantity)))
         .collect();
@@ -671,7 +671,7 @@ fn condition<Q: Quantity>(
             .accepted("a condition such as isr_shrinks == 0"));
     }
     let text = text.split_whitespace().join(" ");
-    Ok(Condition { text, expression })
+    Ok(ParsedCondition { text, expression })
 }
 
 /// Replaces the help of a problem, if there is a better one.

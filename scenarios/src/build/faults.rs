@@ -8,9 +8,9 @@ use std::collections::HashSet;
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{
-    self, BrokerFault, Command, Device, Effect, FaultSpec, Impairment, LinkSet, ManualElection,
-    MirrorStop, PartitionAction, Restart, Schedule, Stop, Target, ThrottleSide, Trigger,
-    WriteFault,
+    self, BrokerFault, Device, FaultEffect, FaultSchedule, FaultSpec, Impairment, LinkSet,
+    ManualElection, MirrorStop, OperatorCommand, PartitionAction, Restart, Stop, Target,
+    ThrottleSide, Trigger, WriteFault,
 };
 use itertools::Itertools;
 
@@ -56,8 +56,10 @@ pub(super) fn build(
             check_replica(id, &blueprint.replicas(partition, &faults), at, key)
         };
         match fault.effect {
-            Effect::Admin(Command::PreferLeader(partition, id)) => check(id, partition, "leader")?,
-            Effect::Brokers(
+            FaultEffect::Admin(OperatorCommand::PreferLeader(partition, id)) => {
+                check(id, partition, "leader")?
+            }
+            FaultEffect::Brokers(
                 Target::One(spec::BrokerRef::Id(id)),
                 BrokerFault::FetcherStall(partition, _),
             ) => check(id, partition, "broker")?,
@@ -77,7 +79,11 @@ struct FaultBuilder<'a> {
 impl FaultBuilder<'_> {
     /// Resolves names and fills in defaults. The schema has checked that the table has
     /// the keys that its kind requires, and none of another kind.
-    fn effect(&self, earlier: &[FaultSpec], inputs: &mut InputFiles) -> Result<Effect, Problem> {
+    fn effect(
+        &self,
+        earlier: &[FaultSpec],
+        inputs: &mut InputFiles,
+    ) -> Result<FaultEffect, Problem> {
         use FaultKind::*;
         let FaultBuilder {
             blueprint,
@@ -92,10 +98,10 @@ impl FaultBuilder<'_> {
         let partition = || blueprint.topic_partition(table.topic.as_deref(), table.partition, at);
 
         // Each of these builds an effect that several kinds share.
-        let on_brokers = |fault| Ok(Effect::Brokers(named_brokers()?, fault));
+        let on_brokers = |fault| Ok(FaultEffect::Brokers(named_brokers()?, fault));
         let stop = |how| on_brokers(BrokerFault::Stop(how, self.restart_after()));
-        let admin = |command| Ok(Effect::Admin(command));
-        let on_partition = |action| Ok(Effect::Partition(partition()?, action));
+        let admin = |command| Ok(FaultEffect::Admin(command));
+        let on_partition = |action| Ok(FaultEffect::Partition(partition()?, action));
 
         match table.kind {
             // Brokers.
@@ -121,21 +127,21 @@ impl FaultBuilder<'_> {
             MetadataRefresh => on_brokers(BrokerFault::MetadataRefresh),
             SessionExpiry => on_brokers(BrokerFault::SessionExpiry),
             Heartbeat => on_brokers(BrokerFault::Heartbeat),
-            ThrottleChange => Ok(Effect::Brokers(
+            ThrottleChange => Ok(FaultEffect::Brokers(
                 self.or_all_brokers(target),
                 BrokerFault::Throttle(self.throttle_rates()?),
             )),
-            RollingRestart => Ok(Effect::Restarts(
+            RollingRestart => Ok(FaultEffect::Restarts(
                 self.or_all_brokers(target),
                 self.restart(),
             )),
-            BrokerReplacement => Ok(Effect::Restarts(named_brokers()?, self.restart())),
+            BrokerReplacement => Ok(FaultEffect::Restarts(named_brokers()?, self.restart())),
 
             // The network.
             Partition => self.network_partition(),
             LinkStall => self.on_connections(target, Impairment::Stall),
             LinkDelay => self.on_connections(target, Impairment::Delay(self.extra()?)),
-            LinkJitter => Ok(Effect::Links {
+            LinkJitter => Ok(FaultEffect::Links {
                 links: LinkSet::Internal,
                 how: Impairment::Jitter(self.extra()?),
                 length: self.length()?,
@@ -144,31 +150,31 @@ impl FaultBuilder<'_> {
                 let one_in = table.one_in.unwrap_or(DEFAULT_LOSS_ONE_IN);
                 self.on_connections(target, Impairment::Loss(one_in))
             }
-            Hold => Ok(Effect::Hold {
+            Hold => Ok(FaultEffect::Hold {
                 broker: self.broker()?,
                 message: self.required("message", table.message)?,
                 length: self.length()?,
             }),
 
             // The controller, and commands about partitions.
-            ControllerFailover => Ok(Effect::Controller(
+            ControllerFailover => Ok(FaultEffect::Controller(
                 table.how.unwrap_or(FailoverCause::Crash),
                 self.length()?,
             )),
-            Election => admin(Command::PreferLeader(
+            Election => admin(OperatorCommand::PreferLeader(
                 partition()?,
                 self.required("leader", table.leader)?,
             )),
             PreferredElection => self.election(ManualElection::Preferred),
             UncleanElection => self.election(ManualElection::Unclean),
-            Reassignment => admin(Command::Reassign(reassignment::build(
+            Reassignment => admin(OperatorCommand::Reassign(reassignment::build(
                 blueprint, table, at, earlier, inputs,
             )?)),
-            CancelReassignment => admin(Command::CancelReassignment(partition()?)),
+            CancelReassignment => admin(OperatorCommand::CancelReassignment(partition()?)),
             MinIsrChange => {
                 let topic = blueprint.topic(table.topic.as_deref(), at, "topic")?;
                 let minimum = self.required("min.insync.replicas", table.min_insync_replicas)?;
-                admin(Command::SetMinIsr(topic, minimum))
+                admin(OperatorCommand::SetMinIsr(topic, minimum))
             }
             DeleteRecords => on_partition(PartitionAction::DeleteRecords),
             OffloadRecords => on_partition(PartitionAction::OffloadRecords),
@@ -198,7 +204,7 @@ impl FaultBuilder<'_> {
     }
 
     /// Returns an election in the partition that the table names, or else in all partitions of its topic.
-    fn election(&self, how: ManualElection) -> Result<Effect, Problem> {
+    fn election(&self, how: ManualElection) -> Result<FaultEffect, Problem> {
         let FaultBuilder {
             blueprint,
             table,
@@ -211,7 +217,7 @@ impl FaultBuilder<'_> {
             let count = blueprint.topics[topic].partitions.len();
             (0..count).map(|number| (topic, number)).collect()
         };
-        Ok(Effect::Admin(Command::Elect(partitions, how)))
+        Ok(FaultEffect::Admin(OperatorCommand::Elect(partitions, how)))
     }
 
     fn slow_disk(&self) -> Result<BrokerFault, Problem> {
@@ -250,12 +256,12 @@ impl FaultBuilder<'_> {
         }
     }
 
-    fn network_partition(&self) -> Result<Effect, Problem> {
+    fn network_partition(&self) -> Result<FaultEffect, Problem> {
         let how = match self.blueprint.file.partition_packets {
             Some(Packets::Held) => Impairment::Stall,
             Some(Packets::Dropped) | None => Impairment::Drop,
         };
-        Ok(Effect::Links {
+        Ok(FaultEffect::Links {
             links: self.sides()?,
             how,
             length: self.length()?,
@@ -263,7 +269,11 @@ impl FaultBuilder<'_> {
     }
 
     /// Returns an effect on the connections that the table selects. `target` has its `broker`, `brokers` or `rack`.
-    fn on_connections(&self, target: Option<Target>, how: Impairment) -> Result<Effect, Problem> {
+    fn on_connections(
+        &self,
+        target: Option<Target>,
+        how: Impairment,
+    ) -> Result<FaultEffect, Problem> {
         for key in ["broker", "brokers", "rack"] {
             self.at.forbid_both([key, "server.broker"])?;
         }
@@ -275,7 +285,7 @@ impl FaultBuilder<'_> {
                 LinkSet::Connections(client, servers.or(server))
             }
         };
-        Ok(Effect::Links {
+        Ok(FaultEffect::Links {
             links,
             how,
             length: self.length()?,
@@ -283,13 +293,13 @@ impl FaultBuilder<'_> {
     }
 
     /// Returns an effect that stops the mirror that the table names, or the only one.
-    fn on_mirror(&self, how: MirrorStop) -> Result<Effect, Problem> {
+    fn on_mirror(&self, how: MirrorStop) -> Result<FaultEffect, Problem> {
         let mirrors = &self.blueprint.file.mirrors;
         let names = mirrors.iter().map(|mirror| &mirror.name);
         let name = self.table.mirror.as_deref();
         let index = find_or_only("mirror", name, names, self.at, "mirror")?;
         let restart_after = self.restart_after().unwrap_or_default();
-        Ok(Effect::Mirror {
+        Ok(FaultEffect::Mirror {
             mirror: index,
             how,
             restart_after,
@@ -297,12 +307,12 @@ impl FaultBuilder<'_> {
     }
 
     /// Returns an effect on the writes of the share group that the table names, or of the only one.
-    fn on_share_writes(&self, how: WriteFault) -> Result<Effect, Problem> {
+    fn on_share_writes(&self, how: WriteFault) -> Result<FaultEffect, Problem> {
         let groups = &self.blueprint.file.share_groups;
         let names = groups.iter().map(|group| &group.name);
         let name = self.table.share_group.as_deref();
         let index = find_or_only("share-group", name, names, self.at, "share-group")?;
-        Ok(Effect::ShareWrites {
+        Ok(FaultEffect::ShareWrites {
             group: index,
             fault: how,
             length: self.length()?,
@@ -377,7 +387,7 @@ impl FaultBuilder<'_> {
             .collect())
     }
 
-    fn schedule(&self) -> Result<Schedule, Problem> {
+    fn schedule(&self) -> Result<FaultSchedule, Problem> {
         let Fault { after, delay, .. } = *self.table;
         if after.is_none() && delay.is_some() {
             return self.at.refuse(
@@ -388,7 +398,7 @@ impl FaultBuilder<'_> {
         }
 
         let delay = or_millis(delay, 0);
-        Ok(Schedule {
+        Ok(FaultSchedule {
             at: self.table.at.time(),
             spread: or_millis(self.table.spread, 0),
             every: self.table.every.map(Into::into),

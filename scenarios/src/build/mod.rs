@@ -59,7 +59,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::OUTAGE_THRESHOLD;
 use isrlab_sim::spec::clock::ClockSpec;
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::spec::{
     BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TimerPhases,
     TopicSpec, replicas_ever,
@@ -95,7 +95,7 @@ pub(crate) struct Blueprint {
     /// The user's own ISR rules.
     pub rules: Vec<OwnRule>,
     /// The invariants for all profiles.
-    pub invariants: Vec<Invariant>,
+    pub invariants: Vec<InvariantSpec>,
     /// The virtual time between two samples of the cluster's state.
     pub sample_every: SimDuration,
     pub expectations: Vec<Expectation>,
@@ -279,7 +279,7 @@ impl Blueprint {
     }
 
     /// Returns the invariants for all profiles, and then those of the profile's rule.
-    pub(crate) fn invariants_under(&self, profile: &Profile) -> Vec<Invariant> {
+    pub(crate) fn invariants_under(&self, profile: &Profile) -> Vec<InvariantSpec> {
         let rules = self.rules.iter().filter(|own| own.is_in(profile));
         let of_rule = rules.flat_map(|own| &own.invariants);
         self.invariants.iter().chain(of_rule).cloned().collect()

@@ -3,7 +3,7 @@
 //! The file gives the *place* of each voter. A broker's id means that the voter shares that broker's process.
 //! `"rack a"` is a *dedicated* voter in that rack, and `"controller"` is a dedicated voter in no rack.
 
-use isrlab_sim::spec::{self, ClusterSpec, Effect, LinkSet, QuorumSpec, Voter};
+use isrlab_sim::spec::{self, ClusterSpec, FaultEffect, LinkSet, QuorumSpec, Voter};
 
 use super::Blueprint;
 use crate::diagnostic::Problem;
@@ -18,7 +18,7 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
     }
 
     for (table, fault) in file.faults.iter().zip(&mut spec.faults) {
-        let Effect::Links {
+        let FaultEffect::Links {
             links: LinkSet::Between { from, to, .. },
             ..
         } = &mut fault.effect

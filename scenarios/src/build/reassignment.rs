@@ -29,7 +29,7 @@ type Targets = BTreeMap<PartitionRef, Vec<i32>>;
 ///
 /// Other keys are ignored: `version`, and `log_dirs`, because a simulated broker has one disk.
 #[derive(Deserialize)]
-struct Plan {
+struct ReassignmentPlan {
     partitions: Vec<Assignment>,
 }
 
@@ -189,8 +189,8 @@ fn parse_plan(
 ) -> Result<Targets, Problem> {
     let file = excerpt(name);
     // The message of serde is dropped, because it may quote the file.
-    let Plan { partitions } = serde_json::from_str(text.trim_start_matches(BYTE_ORDER_MARK))
-        .or_else(|error| {
+    let ReassignmentPlan { partitions } =
+        serde_json::from_str(text.trim_start_matches(BYTE_ORDER_MARK)).or_else(|error| {
             let message = format!("{file}:{}: is not a reassignment plan", error.line());
             at.refuse("file", message, ACCEPTED)
         })?;

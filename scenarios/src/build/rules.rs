@@ -17,7 +17,7 @@ use isrlab_protocol::{IsrProfile, Profile};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
 use isrlab_sim::spec::FaultSpec;
-use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
+use isrlab_sim::spec::invariant::{InvariantSpec, InvariantVariable, StateQuantity};
 use itertools::Itertools;
 
 use super::claim_name;
@@ -36,7 +36,7 @@ pub struct OwnRule {
     /// The comparisons that are written in its clauses.
     pub comparisons: Vec<(Clause, Comparison<RuleQuantity>)>,
     /// The invariants for the runs with this rule.
-    pub invariants: Vec<Invariant>,
+    pub invariants: Vec<InvariantSpec>,
 }
 
 impl OwnRule {
@@ -252,9 +252,10 @@ pub(crate) fn invariants(
     parent: &Location,
     parameters: &BTreeMap<String, Parameter>,
     faults: &[FaultSpec],
-) -> Result<Vec<Invariant>, Problem> {
+) -> Result<Vec<InvariantSpec>, Problem> {
     let mut claimed = HashSet::new();
-    let state = |quantity: StateQuantity| (quantity.to_string(), Observed::State(quantity));
+    let state =
+        |quantity: StateQuantity| (quantity.to_string(), InvariantVariable::State(quantity));
     let invariants = parent.zip("invariant", tables).map(|(table, at)| {
         claim_name(&mut claimed, &table.name, "invariant", at)?;
         if is_built_in_check(&table.name) {
@@ -265,10 +266,12 @@ pub(crate) fn invariants(
             return at.refuse("name", message, "a unique name");
         }
 
-        let faults = faults
-            .iter()
-            .enumerate()
-            .map(|(index, fault)| (format!("fault(\"{}\")", fault.name), Observed::Fault(index)));
+        let faults = faults.iter().enumerate().map(|(index, fault)| {
+            (
+                format!("fault(\"{}\")", fault.name),
+                InvariantVariable::Fault(index),
+            )
+        });
         let condition_names = names(
             parameters,
             StateQuantity::ALL.map(state).into_iter().chain(faults),
@@ -287,7 +290,7 @@ pub(crate) fn invariants(
             table.condition,
             within.map_or(String::new(), |within| format!(" within {within}")),
         );
-        Ok(Invariant {
+        Ok(InvariantSpec {
             name: table.name.clone(),
             text: text.split_whitespace().join(" "),
             premise: premise.map(|text| condition(text, "premise")).transpose()?,

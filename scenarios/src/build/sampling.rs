@@ -12,7 +12,7 @@ use isrlab_sim::engine::SimDuration;
 use super::{Blueprint, round_up};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::expect::Check;
+use crate::expect::ExpectationTest;
 use crate::file::{Duration, ScenarioFile};
 
 /// Maximum number of samples of a run, all partitions together.
@@ -67,7 +67,7 @@ pub(super) fn final_interval(blueprint: &Blueprint) -> Result<SimDuration, Probl
         !expectation.is_dropped
             && matches!(
                 expectation.check,
-                Check::Sample(_) | Check::ViolatesAt { .. }
+                ExpectationTest::Sample(_) | ExpectationTest::ViolatesAt { .. }
             )
     });
 

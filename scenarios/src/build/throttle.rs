@@ -5,7 +5,7 @@
 //! `"0:1,1:2"`. If a side has a rate and no topic has a list for it, all replicas are throttled.
 
 use isrlab_protocol::Profile;
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, Effect, ThrottleSide, ThrottledReplica};
+use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect, ThrottleSide, ThrottledReplica};
 
 use super::Blueprint;
 use crate::diagnostic::Problem;
@@ -106,7 +106,7 @@ fn has_rate(spec: &ClusterSpec, side: ThrottleSide) -> bool {
             .faults
             .iter()
             .flat_map(|fault| match &fault.effect {
-                Effect::Brokers(_, BrokerFault::Throttle(rates)) => &rates[..],
+                FaultEffect::Brokers(_, BrokerFault::Throttle(rates)) => &rates[..],
                 _ => &[],
             })
             .any(|&(changed, rate)| changed == side && rate.is_some())

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 
 use isrlab_protocol::ReplicaSet;
 use isrlab_sim::spec::{
-    EarlierFollower, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec,
+    EarlierEpochs, EarlierFollower, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec,
 };
 
 use super::{Blueprint, claim_name, placement};
@@ -164,8 +164,8 @@ fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<Partit
     };
 
     if is_elected && let [replicas] = assignment {
-        let terms = earlier_terms(table, replicas, at)?;
-        return Ok(PartitionStart::ElectedAfter(terms.into()));
+        let epochs = earlier_epochs(table, replicas, at)?;
+        return Ok(PartitionStart::ElectedAfter(epochs.into()));
     }
     let accepted = "`start = \"elected\"` and one partition";
     at.refuse(earlier_key, "has no effect here", accepted)
@@ -173,8 +173,12 @@ fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<Partit
 
 /// Reads the `earlier.…` keys: the state that a leader finds when it is elected at time 0.
 ///
-/// A term is one period of leadership. A slot is an index into `replicas`; slot 0 is the leader.
-fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<EarlierTerms, Problem> {
+/// A slot is an index into `replicas`; slot 0 is the leader.
+fn earlier_epochs(
+    table: &Topic,
+    replicas: &[i32],
+    at: &Location,
+) -> Result<EarlierEpochs, Problem> {
     let isr = earlier_isr(table, replicas, at)?;
 
     // The first list has a value for each replica, and the others have one for each follower.
@@ -223,7 +227,7 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
     for slot in 1..count {
         followers[slot] = earlier_follower(table, slot - 1, log_ends[slot], at)?;
     }
-    Ok(EarlierTerms {
+    Ok(EarlierEpochs {
         isr,
         log_end_offset: leader_end,
         high_watermark,

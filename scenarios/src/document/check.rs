@@ -20,7 +20,7 @@ use crate::diagnostic::Problem;
 use crate::file::{Mirror, NAME_PATTERN};
 use crate::kafka;
 use crate::schema::{KIND, SchemaNode, alternatives};
-use crate::source::Span;
+use crate::source::SourceSpan;
 use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, nearest_by_meaning, quoted_list};
 
 /// Kafka's limit for the length of a topic's name.
@@ -234,7 +234,7 @@ impl TableKeys<'_> {
         &self,
         name: &str,
         value: &Value,
-        span: Span,
+        span: SourceSpan,
     ) -> Result<(Cow<'static, str>, SchemaNode), Problem> {
         let declared = self.schema.key(name);
         if let Some(value_schema) = declared
@@ -337,7 +337,7 @@ fn full_name(name: String, value: &Value) -> String {
 }
 
 /// Returns the problem for an unknown key, with the most specific help.
-fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Problem {
+fn unknown_key(name: &str, span: SourceSpan, table_path: &str, allowed: &[&str]) -> Problem {
     let problem = |message| {
         Problem::new(span, join(table_path, &excerpt(name)), message).accepted(allowed.join(", "))
     };

@@ -28,7 +28,7 @@ use crate::diagnostic::Problem;
 use crate::import::UnusedSetting;
 use crate::layer::LayerKind;
 use crate::schema::SchemaNode;
-use crate::source::{Sources, Span};
+use crate::source::{SourceSpan, Sources};
 use crate::suggest::excerpt;
 
 /// A bandwidth below this many bytes per second gets a note if it has no unit.
@@ -37,7 +37,7 @@ const BARE_RATE_MIN: i64 = 10_000;
 
 /// A file with its overrides applied. Its values have the right types and ranges.
 #[derive(Clone, Debug)]
-pub(crate) struct Document<T> {
+pub(crate) struct ScenarioDocument<T> {
     pub file: T,
     /// The location of the top-level table, which contains all other locations.
     pub root: Location,
@@ -53,7 +53,7 @@ pub(crate) struct Document<T> {
 /// The position of a value in the sources, with the positions of its keys or elements.
 #[derive(Clone, Debug)]
 pub(crate) struct Location {
-    pub span: Span,
+    pub span: SourceSpan,
     path: KeyPath,
     schema: SchemaNode,
     /// The values of a table, in its order. Empty for other types.
@@ -87,7 +87,7 @@ impl KeyPath {
     }
 }
 
-impl<T: DeserializeOwned> Document<T> {
+impl<T: DeserializeOwned> ScenarioDocument<T> {
     /// Merges and checks the layers. `schema` is that of `T`.
     pub(crate) fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
         // Storage for the copies of texts that `dotted::parse` may make. The table borrows from them.
@@ -122,7 +122,7 @@ impl<T: DeserializeOwned> Document<T> {
             .map(|at| at.path.key.to_string())
             .collect();
         notes.extend(document.notes);
-        Ok(Document {
+        Ok(ScenarioDocument {
             notes,
             imported_keys,
             hidden,
@@ -152,7 +152,7 @@ impl<T: DeserializeOwned> Document<T> {
                 });
             at.invalid(error.inner().message())
         })?;
-        Ok(Document {
+        Ok(ScenarioDocument {
             file,
             root,
             notes,
@@ -186,7 +186,7 @@ impl Location {
     }
 
     /// Returns the spans of the values within this one that come from overrides.
-    pub(crate) fn override_spans(&self) -> Vec<Span> {
+    pub(crate) fn override_spans(&self) -> Vec<SourceSpan> {
         let entries = self.entries.iter().sorted_by_key(|at| &at.path.key);
         let children = entries.chain(&self.elements);
         // A table counts through its entries, which may come from different layers.
@@ -327,7 +327,7 @@ fn unquoted_quantity(text: &str, offset: usize) -> Option<Problem> {
     let (before_equals, _) = line.rsplit_once('=')?;
     let key = before_equals.rsplit(['{', ',']).next()?;
     let key = excerpt(key.trim().trim_matches(['"', '\'']));
-    let span = Span::from(start..start + value.len());
+    let span = SourceSpan::from(start..start + value.len());
     let help = "put the value in quotes".to_owned();
     Some(Problem::new(span, key, "has a unit but no quotes").help(help))
 }

@@ -16,7 +16,7 @@ use crate::file::{DEFAULT_LINKS, Rule};
 use crate::import::CLIENTS;
 use crate::layer::{LayerKind, TableKey};
 use crate::schema::SchemaNode;
-use crate::source::{Sources, Span};
+use crate::source::{SourceSpan, Sources};
 use crate::suggest::{did_you_mean, excerpt, nearest};
 
 /// The most tables that a help text lists, so that it stays short.
@@ -112,7 +112,7 @@ pub(super) fn apply<'a>(
             let removed = target
                 .table
                 .remove(*other)
-                .map(|value| Span::from(value.span()));
+                .map(|value| SourceSpan::from(value.span()));
             if let Some(span) = removed.filter(|span| !span.is_override()) {
                 notes.push(format!(
                     "{key} also replaces {other} = {}, which the scenario sets explicitly",

@@ -16,7 +16,7 @@ use crate::diagnostic::Problem;
 use crate::import::UnusedSetting;
 use crate::layer::LayerKind;
 use crate::schema::SchemaNode;
-use crate::source::{Sources, Span};
+use crate::source::{SourceSpan, Sources};
 use crate::suggest::excerpt;
 
 /// The TOML tables that hold defaults, each with the sections that inherit those defaults and can replace them. For
@@ -46,8 +46,8 @@ fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
 
 /// Returns the source position of the override that set `value` or a nested key, such as `latency.median`. Returns
 /// `None` if the whole value comes from a file.
-fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
-    let span = Span::from(value.span());
+fn override_in(value: &Spanned<DeValue<'_>>) -> Option<SourceSpan> {
+    let span = SourceSpan::from(value.span());
     if span.is_override() {
         return Some(span);
     }
@@ -94,7 +94,7 @@ struct Overridden<'a> {
     key: Spanned<DeString<'a>>,
     value: Spanned<DeValue<'a>>,
     /// The position of the override, which may have set only a part of `value`.
-    span: Span,
+    span: SourceSpan,
 }
 
 impl<'a> Overridden<'a> {
@@ -122,7 +122,7 @@ impl<'a> Overridden<'a> {
         table: &mut DeTable<'a>,
         section: &str,
         sources: &Sources,
-    ) -> Vec<(&str, Span)> {
+    ) -> Vec<(&str, SourceSpan)> {
         let value_at = |span| sources.text_of(span).trim_matches(['"', '\'']);
         let two_way = two_way_key(self.key.get_ref());
         let yields = |own_span| match sources.layer(own_span).kind {

@@ -25,12 +25,12 @@ pub(crate) struct EventCheck {
     pub partition: PartitionIndex,
     /// How much earlier or later than expected a change may happen.
     pub within: SimDuration,
-    pub series: Vec<Series>,
+    pub series: Vec<ChangeSeries>,
 }
 
 /// The changes of one type.
 #[derive(Clone, Debug)]
-pub(crate) struct Series {
+pub(crate) struct ChangeSeries {
     expected: ExpectedEvents,
     /// The times of the observed changes, up to [`EXTRA_EVENTS`] more than expected.
     observed_times: Vec<Duration>,
@@ -64,7 +64,7 @@ impl EventCheck {
 
     /// Whether any change must happen. Otherwise the check only forbids changes.
     pub(super) fn expects_a_change(&self) -> bool {
-        self.series.iter().any(|Series { expected, .. }| {
+        self.series.iter().any(|ChangeSeries { expected, .. }| {
             let lists_a_time = expected.at.as_ref().is_some_and(|times| !times.is_empty());
             // The first of the `leaders` leads from time 0, without an election.
             let lists_a_new_leader = expected
@@ -97,7 +97,11 @@ impl EventCheck {
 
     /// Returns the status, and the observed changes as evidence.
     pub(super) fn evaluate(&self) -> (Status, String) {
-        let got = self.series.iter().map(Series::describe_observed).join("; ");
+        let got = self
+            .series
+            .iter()
+            .map(ChangeSeries::describe_observed)
+            .join("; ");
         if self.series.iter().all(|series| series.fits(self.within)) {
             return (Status::Held, got);
         }
@@ -114,9 +118,9 @@ impl EventCheck {
     }
 }
 
-impl Series {
+impl ChangeSeries {
     pub(crate) fn new(expected: ExpectedEvents, first_leader: i32) -> Self {
-        Series {
+        ChangeSeries {
             expected,
             observed_times: Vec::new(),
             observed_leaders: vec![first_leader],

@@ -17,12 +17,12 @@ use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::history::Outages;
 use isrlab_sim::interval::{INFINITY, Interval};
 use isrlab_sim::summary::RunSummary;
-use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricValue, Reading};
+use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricReading, MetricValue};
 use itertools::Itertools;
 
 use super::margin::{Margin, margins};
 use super::measurement::{Measurement, measurement};
-use super::{Condition, Status, failure, never_happened};
+use super::{ParsedCondition, Status, failure, never_happened};
 
 /// Expressions hold times and rates as whole millionths of their metric's unit, which is ms or 1/s.
 const SCALE: f64 = 1e6;
@@ -54,9 +54,9 @@ impl Quantity for RunQuantity {
 
     fn unit(self) -> Unit {
         match self.metric().map(|metric| metric.unit) {
-            Some(metric::Unit::Count | metric::Unit::Bytes) => Unit::Count,
-            Some(metric::Unit::Milliseconds | metric::Unit::Moment) => Unit::Time,
-            Some(metric::Unit::PerSecond) => Unit::Rate,
+            Some(metric::MetricUnit::Count | metric::MetricUnit::Bytes) => Unit::Count,
+            Some(metric::MetricUnit::Milliseconds | metric::MetricUnit::Moment) => Unit::Time,
+            Some(metric::MetricUnit::PerSecond) => Unit::Rate,
             None => Unit::Condition,
         }
     }
@@ -71,7 +71,7 @@ impl RunQuantity {
     }
 }
 
-impl Condition<RunQuantity> {
+impl ParsedCondition<RunQuantity> {
     /// Returns the metrics that the condition reads, each once.
     pub(crate) fn metrics(&self) -> Vec<&'static Metric> {
         let metrics = self.expression.quantities().filter_map(RunQuantity::metric);
@@ -143,7 +143,7 @@ impl Condition<RunQuantity> {
         let needs_remark = |metric: &Metric| {
             matches!(
                 metric.reading(summary),
-                Some(Reading::Unfinished { .. } | Reading::Unacknowledged { .. })
+                Some(MetricReading::Unfinished { .. } | MetricReading::Unacknowledged { .. })
             )
         };
         let (text, clause) = self.first_failing_clause(fails);
@@ -191,7 +191,7 @@ impl Condition<RunQuantity> {
         // Evaluates the condition as if the `raised` metrics counted their ignored periods, up to a length.
         let holds_with = |raised: &[&Metric], period_max_ns: u64| {
             let read = |metric: &Metric, summary: &_| match metric.reading(summary) {
-                Some(Reading::Observed {
+                Some(MetricReading::Observed {
                     value, ignored_ns, ..
                 }) if raised.iter().any(|other| other.id == metric.id) => {
                     Interval::exactly(scaled(value).max(ignored_ns.min(period_max_ns).into()))
@@ -274,15 +274,17 @@ fn truth(
 fn range(metric: &Metric, summary: &RunSummary) -> Interval {
     match metric.reading(summary) {
         None => Interval::UNKNOWN,
-        Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
-            Interval::exactly(scaled(value))
-        }
-        Some(Reading::Partial {
+        Some(
+            MetricReading::Exact(value)
+            | MetricReading::Rising(value)
+            | MetricReading::Observed { value, .. },
+        ) => Interval::exactly(scaled(value)),
+        Some(MetricReading::Partial {
             value,
             with_unreported,
         }) => Interval(scaled(value), scaled(with_unreported)),
-        Some(Reading::Unfinished { so_far_ns, .. }) => Interval(so_far_ns.into(), INFINITY),
-        Some(Reading::Unacknowledged {
+        Some(MetricReading::Unfinished { so_far_ns, .. }) => Interval(so_far_ns.into(), INFINITY),
+        Some(MetricReading::Unacknowledged {
             measured_ns,
             counted_ns,
             ..
@@ -297,7 +299,7 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
 fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
     let Interval(low, high) = range(metric, summary);
     match metric.reading(summary) {
-        Some(Reading::Unacknowledged { .. }) => Interval::exactly(high),
+        Some(MetricReading::Unacknowledged { .. }) => Interval::exactly(high),
         _ => Interval(low, high),
     }
 }
@@ -306,8 +308,10 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
 fn eventual(metric: &Metric, summary: &RunSummary) -> Interval {
     let Interval(low, high) = counted(metric, summary);
     match metric.reading_after_load(summary) {
-        Some(Reading::Rising(_)) => Interval(low, INFINITY),
-        Some(Reading::Exact(value) | Reading::Observed { value, .. }) if scaled(value) > high => {
+        Some(MetricReading::Rising(_)) => Interval(low, INFINITY),
+        Some(MetricReading::Exact(value) | MetricReading::Observed { value, .. })
+            if scaled(value) > high =>
+        {
             Interval::exactly(scaled(value))
         }
         _ => Interval(low, high),
@@ -320,10 +324,10 @@ fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
         return Interval::UNKNOWN;
     }
     match metric.reading(summary) {
-        Some(Reading::Observed {
+        Some(MetricReading::Observed {
             value, with_missed, ..
         }) => Interval(scaled(value), scaled(with_missed)),
-        Some(Reading::Unacknowledged { missed_ns, .. }) => {
+        Some(MetricReading::Unacknowledged { missed_ns, .. }) => {
             let Interval(low, high) = range(metric, summary);
             Interval(low, high.max(missed_ns.into()))
         }
@@ -403,13 +407,17 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
             "{name} is only known for the topic, because the loss began too far back in a shared partition"
         ),
         None => format!("{name} has no value"),
-        Some(Reading::Observed { value, .. }) if metric.has_open_wait(summary) => {
+        Some(MetricReading::Observed { value, .. }) if metric.has_open_wait(summary) => {
             format!("{name} >= {} (the run ended first)", with_unit(value))
         }
-        Some(Reading::Exact(value) | Reading::Rising(value) | Reading::Observed { value, .. }) => {
+        Some(
+            MetricReading::Exact(value)
+            | MetricReading::Rising(value)
+            | MetricReading::Observed { value, .. },
+        ) => {
             format!("{name} = {}", with_unit(value))
         }
-        Some(Reading::Partial {
+        Some(MetricReading::Partial {
             value,
             with_unreported,
         }) => {
@@ -417,7 +425,7 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
                 "{name} >= {value} (a backlog had no report; with that it is {with_unreported})"
             )
         }
-        Some(Reading::Unfinished {
+        Some(MetricReading::Unfinished {
             so_far_ns,
             missing_broker,
         }) => {
@@ -427,7 +435,7 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
             };
             format!("{name} >= {} ({reason})", time(so_far_ns))
         }
-        Some(Reading::Unacknowledged { counted_ns, .. }) => {
+        Some(MetricReading::Unacknowledged { counted_ns, .. }) => {
             let records = summary.history.records;
             format!(
                 "{name} = {} (counting {} of {} records that were never acknowledged)",

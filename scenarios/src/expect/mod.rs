@@ -1,7 +1,7 @@
 //! Evaluates the `[[expect]]` tables of a scenario against a run.
 //!
 //! During the run, an [`ExpectationObserver`] collects events and samples. Afterwards each [`Expectation`]
-//! compares them, or the run's summary, with its table. The result is a [`Verdict`]: a [`Status`] and its
+//! compares them, or the run's summary, with its table. The result is an [`ExpectationResult`]: a [`Status`] and its
 //! *evidence*, which is a phrase such as `got isr_shrinks = 2, expected isr_shrinks == 0`.
 //!
 //! A *premise* is something that must happen for a check to test anything. Each type of check has its own,
@@ -26,23 +26,23 @@ mod metrics;
 mod observer;
 mod sample;
 
-pub(crate) use events::{EventCheck, Series};
+pub(crate) use events::{ChangeSeries, EventCheck};
 use isrlab_protocol::Profile;
 use isrlab_protocol::expression::{Expression, Operator};
 use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, PartitionIndex};
-use isrlab_sim::history::Violation;
+use isrlab_sim::history::PartitionViolation;
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
 use isrlab_sim::summary::{ReadAt, RunSummary, Subset};
 pub use margin::Margin;
 pub use measurement::{Measurement, Side};
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
-pub(crate) use sample::{SampleCheck, SampleQuantity, Subject};
+pub(crate) use sample::{SampleCheck, SampleQuantity, SampleScope};
 use serde::{Deserialize, Serialize};
 
-use crate::source::Span;
+use crate::source::SourceSpan;
 
 /// One checked `[[expect]]` table.
 #[derive(Clone, Debug)]
@@ -54,22 +54,22 @@ pub struct Expectation {
     /// Whether it belongs to a built-in scenario that overrides have changed.
     pub(crate) is_dropped: bool,
     /// The user's premise, from the key `given`.
-    pub(crate) given: Option<Condition<RunQuantity>>,
+    pub(crate) given: Option<ParsedCondition<RunQuantity>>,
     /// The value of `of`.
     pub(crate) subject: Option<String>,
-    pub(crate) check: Check,
+    pub(crate) check: ExpectationTest,
     /// The place of the table in the file.
-    pub(crate) span: Span,
+    pub(crate) span: SourceSpan,
 }
 
 /// The comparison that an expectation makes.
 #[derive(Clone, Debug)]
-pub(crate) enum Check {
+pub(crate) enum ExpectationTest {
     /// The table does not fit the changed cluster. Only a dropped expectation can have this; otherwise it is an error.
     Invalid,
     /// A condition must hold for the metrics of the whole run.
     Metrics {
-        condition: Condition<RunQuantity>,
+        condition: ParsedCondition<RunQuantity>,
         /// The results in `of`; `None` for the whole cluster.
         subset: Option<Subset>,
     },
@@ -96,13 +96,13 @@ const NOTHING: &str = "nothing";
 
 /// A parsed `holds` or `given`. `Q` is the type of the quantities that it can name.
 #[derive(Clone, Debug)]
-pub(crate) struct Condition<Q> {
+pub(crate) struct ParsedCondition<Q> {
     /// The condition as the user wrote it, on one line.
     pub text: String,
     pub expression: Expression<Q>,
 }
 
-impl<Q> Condition<Q> {
+impl<Q> ParsedCondition<Q> {
     /// Returns the first operand of `&&` that fails, with its text. The whole condition must fail.
     fn first_failing_clause(
         &self,
@@ -147,7 +147,7 @@ pub enum Status {
 
 /// The result of one expectation in one run.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Verdict {
+pub struct ExpectationResult {
     /// The index of the expectation among the `[[expect]]` tables, from 0.
     pub index: usize,
     /// The result, which is never [`Status::Allowed`].
@@ -195,18 +195,18 @@ impl Expectation {
     /// would show the values of the recommended one.
     pub fn metrics(&self) -> Vec<&'static Metric> {
         match &self.check {
-            Check::Metrics {
+            ExpectationTest::Metrics {
                 subset: Some(Subset::Formula(_)),
                 ..
             } => Vec::new(),
-            Check::Metrics { condition, .. } => condition.metrics(),
+            ExpectationTest::Metrics { condition, .. } => condition.metrics(),
             _ => Vec::new(),
         }
     }
 
     /// Whether it is an upper limit on waits or failures, and no record of its subject met a fault of the scenario.
     pub fn misses_faults(&self, summary: &RunSummary) -> bool {
-        let Check::Metrics { condition, subset } = &self.check else {
+        let ExpectationTest::Metrics { condition, subset } = &self.check else {
             return false;
         };
         let selected = subset.as_ref().map(|subset| summary.select(subset));
@@ -229,7 +229,7 @@ impl Expectation {
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
     /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
     pub fn bounds(&self, metric: MetricId) -> Option<(f64, f64)> {
-        let Check::Metrics {
+        let ExpectationTest::Metrics {
             condition,
             subset: None,
         } = &self.check
@@ -243,8 +243,8 @@ impl Expectation {
     /// Whether the expectation needs the scenario's own faults: it names one, or describes the course of the run.
     pub fn needs_own_faults(&self) -> bool {
         let describes_course = match &self.check {
-            Check::Metrics { .. } => false,
-            Check::Events(check) => check.expects_a_change(),
+            ExpectationTest::Metrics { .. } => false,
+            ExpectationTest::Events(check) => check.expects_a_change(),
             _ => true,
         };
         let names_a_fault = self
@@ -259,7 +259,7 @@ impl Expectation {
     ///
     /// It cannot if the expectation only limits maximums, or says that something never happens.
     pub fn needs_whole_duration(&self) -> bool {
-        let Check::Metrics { condition, .. } = &self.check else {
+        let ExpectationTest::Metrics { condition, .. } = &self.check else {
             return true;
         };
         self.is_conditional() || !metrics::limits_only_extremes(&condition.expression)
@@ -275,7 +275,7 @@ impl Expectation {
     /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
     pub fn clause_in_evidence<'a>(&self, evidence: &'a str) -> Option<&'a str> {
         let (_, clause) = evidence.rsplit_once(EXPECTED)?;
-        matches!(self.check, Check::Metrics { .. }).then_some(clause)
+        matches!(self.check, ExpectationTest::Metrics { .. }).then_some(clause)
     }
 
     /// Returns the profiles in `under`; none if it is about every profile.
@@ -298,21 +298,21 @@ impl Expectation {
     /// Returns the name with which the key `allow` excuses the violation that it expects.
     pub(crate) fn allowed_name(&self) -> Option<String> {
         match &self.check {
-            Check::Violates(property, None) => Some(property.name().to_owned()),
+            ExpectationTest::Violates(property, None) => Some(property.name().to_owned()),
             // The name of the unknown cause alone would excuse unexplained violations of every property.
-            Check::Violates(property, Some(cause @ Cause::Unknown)) => {
+            ExpectationTest::Violates(property, Some(cause @ Cause::Unknown)) => {
                 Some(format!("{}:{}", property.name(), cause.name()))
             }
-            Check::Violates(_, Some(cause)) => Some(cause.name().to_owned()),
-            Check::ViolatesInvariant(name) => Some(name.clone()),
+            ExpectationTest::Violates(_, Some(cause)) => Some(cause.name().to_owned()),
+            ExpectationTest::ViolatesInvariant(name) => Some(name.clone()),
             _ => None,
         }
     }
 
     /// Whether the expectation names the property of this violation, and its cause if it has one.
-    pub(crate) fn expects(&self, violation: &Violation) -> bool {
+    pub(crate) fn expects(&self, violation: &PartitionViolation) -> bool {
         match self.check {
-            Check::Violates(property, cause) => {
+            ExpectationTest::Violates(property, cause) => {
                 property == violation.property && cause.is_none_or(|cause| cause == violation.cause)
             }
             _ => false,
@@ -322,7 +322,9 @@ impl Expectation {
     /// Whether its condition requires lost records, as `records_lost >= 1` does.
     pub(crate) fn expects_loss(&self) -> bool {
         match &self.check {
-            Check::Metrics { condition, .. } => condition.requires_any(&[MetricId::RecordsLost]),
+            ExpectationTest::Metrics { condition, .. } => {
+                condition.requires_any(&[MetricId::RecordsLost])
+            }
             _ => false,
         }
     }
@@ -330,7 +332,7 @@ impl Expectation {
     /// Returns the results in `of`; `None` for the whole cluster.
     pub fn subset(&self) -> Option<&Subset> {
         match &self.check {
-            Check::Metrics { subset, .. } => subset.as_ref(),
+            ExpectationTest::Metrics { subset, .. } => subset.as_ref(),
             _ => None,
         }
     }
@@ -338,7 +340,7 @@ impl Expectation {
     /// Returns the property in `violates` and the time in `at`, if it has both.
     pub fn violation_at(&self) -> Option<(Property, SimTime)> {
         match self.check {
-            Check::ViolatesAt { name, at, .. } => {
+            ExpectationTest::ViolatesAt { name, at, .. } => {
                 let property = Property::ALL
                     .iter()
                     .find(|property| property.name() == name)?;
@@ -351,13 +353,19 @@ impl Expectation {
     /// Whether the run must sample its partitions for this expectation.
     pub fn needs_samples(&self) -> bool {
         match &self.check {
-            Check::Sample(check) => matches!(check.subject, Subject::Partition { .. }),
-            check => matches!(check, Check::ViolatesAt { .. }),
+            ExpectationTest::Sample(check) => {
+                matches!(check.subject, SampleScope::Partition { .. })
+            }
+            check => matches!(check, ExpectationTest::ViolatesAt { .. }),
         }
     }
 
     /// Returns the verdict on a finished run, which `observer` has watched.
-    pub(crate) fn evaluate(&self, summary: &RunSummary, observer: &ExpectationObserver) -> Verdict {
+    pub(crate) fn evaluate(
+        &self,
+        summary: &RunSummary,
+        observer: &ExpectationObserver,
+    ) -> ExpectationResult {
         let is_excused = self.given_excuses_failure(summary);
         let (status, evidence) = self.compare(summary, observer);
 
@@ -371,7 +379,7 @@ impl Expectation {
             Status::Held | Status::Violated => self.values(summary, observer),
             _ => (Vec::new(), None),
         };
-        Verdict {
+        ExpectationResult {
             index: self.index,
             status,
             evidence: match &self.subject {
@@ -389,7 +397,7 @@ impl Expectation {
 
     /// Returns the metrics in the first operand of `&&` that the run refutes.
     fn failed_metrics(&self, summary: &RunSummary) -> Vec<MetricId> {
-        let Check::Metrics { condition, subset } = &self.check else {
+        let ExpectationTest::Metrics { condition, subset } = &self.check else {
             return Vec::new();
         };
         let selected = subset.as_ref().map(|subset| summary.select(subset));
@@ -411,7 +419,7 @@ impl Expectation {
         summary: &RunSummary,
         observer: &ExpectationObserver,
     ) -> (Vec<Margin>, Option<Measurement>) {
-        if let Check::Metrics { condition, subset } = &self.check {
+        if let ExpectationTest::Metrics { condition, subset } = &self.check {
             let selected = subset.as_ref().map(|subset| summary.select(subset));
             let summary = selected.as_ref().unwrap_or(summary);
             return (condition.margins(summary), condition.measurement(summary));
@@ -433,9 +441,11 @@ impl Expectation {
 
         let premises = match &self.check {
             // Each metric has its own premise, which the condition checks.
-            Check::Metrics { .. } => Vec::new(),
-            Check::Events(check) => check.premises(),
-            Check::Sample(check) if matches!(check.subject, Subject::Reader { .. }) => {
+            ExpectationTest::Metrics { .. } => Vec::new(),
+            ExpectationTest::Events(check) => check.premises(),
+            ExpectationTest::Sample(check)
+                if matches!(check.subject, SampleScope::Reader { .. }) =>
+            {
                 vec![Premise::LAG]
             }
             _ => vec![Premise::RAN],
@@ -449,29 +459,34 @@ impl Expectation {
     /// Returns the status and the evidence of the check, before [`Self::unmet_premise`] is considered.
     fn compare(&self, summary: &RunSummary, observer: &ExpectationObserver) -> (Status, String) {
         match &self.check {
-            Check::Metrics { condition, subset } => {
+            ExpectationTest::Metrics { condition, subset } => {
                 let selected = subset.as_ref().map(|subset| summary.select(subset));
                 condition.evaluate(selected.as_ref().unwrap_or(summary))
             }
-            Check::Sample(SampleCheck { at, .. }) | Check::ViolatesAt { at, .. }
+            ExpectationTest::Sample(SampleCheck { at, .. })
+            | ExpectationTest::ViolatesAt { at, .. }
                 if *at > observer.end_of_load =>
             {
                 (Status::NotTested, format!("the run ended before {at}"))
             }
-            Check::Sample(SampleCheck { at, condition, .. }) => {
+            ExpectationTest::Sample(SampleCheck { at, condition, .. }) => {
                 match observer.samples.get(&self.index) {
                     Some(sample) => (sample.status, sample.evidence.clone()),
                     None => failure("no sample", &format!("{} at {at}", condition.text)),
                 }
             }
             // `Scenario::evaluate` skips dropped expectations, so no invalid check gets here.
-            Check::Events(_) | Check::Invalid => match observer.events.get(&self.index) {
-                Some(check) => check.evaluate(),
-                None => (Status::Violated, "the run was not observed".to_owned()),
-            },
-            &Check::Violates(property, cause) => self.compare_violation(property, cause, summary),
-            Check::ViolatesInvariant(name) => compare_invariant(name, summary),
-            &Check::ViolatesAt {
+            ExpectationTest::Events(_) | ExpectationTest::Invalid => {
+                match observer.events.get(&self.index) {
+                    Some(check) => check.evaluate(),
+                    None => (Status::Violated, "the run was not observed".to_owned()),
+                }
+            }
+            &ExpectationTest::Violates(property, cause) => {
+                self.compare_violation(property, cause, summary)
+            }
+            ExpectationTest::ViolatesInvariant(name) => compare_invariant(name, summary),
+            &ExpectationTest::ViolatesAt {
                 name,
                 partition,
                 at,

@@ -10,7 +10,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Observer};
 
 use super::sample::SampleResult;
-use super::{Check, EventCheck, Expectation, SampleCheck};
+use super::{EventCheck, Expectation, ExpectationTest, SampleCheck};
 
 /// Collects the data for a scenario's expectations during one run. Its memory does not grow with the
 /// run: it keeps the expected number of events and a few more.
@@ -42,9 +42,9 @@ impl ExpectationObserver {
             .iter()
             .filter(|expectation| expectation.applies_to(profile));
         for Expectation { index, check, .. } in applicable {
-            if let Check::Events(check) = check {
+            if let ExpectationTest::Events(check) = check {
                 observer.events.insert(*index, check.clone());
-            } else if let Check::Sample(check) = check {
+            } else if let ExpectationTest::Sample(check) = check {
                 observer
                     .due
                     .entry(check.at)

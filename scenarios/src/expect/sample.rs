@@ -16,7 +16,7 @@ use itertools::Itertools;
 use self::SampleQuantity::*;
 use super::margin::{Margin, margins};
 use super::measurement::{Measurement, measurement};
-use super::{Condition, Status, failure};
+use super::{ParsedCondition, Status, failure};
 
 isrlab_protocol::quantities! {
     /// A name in `holds` with `at`.
@@ -68,7 +68,7 @@ impl fmt::Display for Sampled {
 
 /// The part of the cluster whose sample is checked, from the key `of`.
 #[derive(Clone, Debug)]
-pub(crate) enum Subject {
+pub(crate) enum SampleScope {
     Partition {
         /// The cluster-wide index of the partition.
         index: PartitionIndex,
@@ -85,18 +85,18 @@ pub(crate) enum Subject {
     },
 }
 
-impl Subject {
+impl SampleScope {
     /// Returns the quantities that a condition on this subject can name.
     pub(crate) fn quantities(&self) -> Vec<Sampled> {
         const OF_LAG: &[SampleQuantity] =
             &[HasReportedLag, ReportedLag, Backlog, EndAge, EndOffset];
         let of_subject = match self {
-            Subject::Partition { .. } => vec![HighWatermark, IsrSize],
-            Subject::Reader {
+            SampleScope::Partition { .. } => vec![HighWatermark, IsrSize],
+            SampleScope::Reader {
                 kind: ReaderKind::Mirror,
                 ..
             } => [OF_LAG, &[Lro]].concat(),
-            Subject::Reader { .. } => [
+            SampleScope::Reader { .. } => [
                 OF_LAG,
                 &[StartOffset, DeliveryCompleteCount],
                 &[LeaderStartOffset, LeaderEndOffset, InFlight],
@@ -112,7 +112,7 @@ impl Subject {
                 broker: None,
             });
         }
-        if let Subject::Partition { brokers, .. } = self {
+        if let SampleScope::Partition { brokers, .. } = self {
             for &id in brokers {
                 for quantity in [InIsr, HasOffset, Offset, Leo] {
                     quantities.push(Sampled {
@@ -127,7 +127,7 @@ impl Subject {
 
     /// Whether a sample of lag is about this subject.
     fn is_in(&self, sample: &LagSample<'_>) -> bool {
-        let Subject::Reader {
+        let SampleScope::Reader {
             name,
             formula,
             partition,
@@ -148,12 +148,12 @@ impl Subject {
 /// A condition that must hold for the subject's sample at one time.
 #[derive(Clone, Debug)]
 pub(crate) struct SampleCheck {
-    pub subject: Subject,
+    pub subject: SampleScope,
     pub at: SimTime,
-    pub condition: Condition<Sampled>,
+    pub condition: ParsedCondition<Sampled>,
 }
 
-/// The result of a [`SampleCheck`], which becomes part of a [`super::Verdict`].
+/// The result of a [`SampleCheck`], which becomes part of a [`super::ExpectationResult`].
 #[derive(Clone, Debug)]
 pub(super) struct SampleResult {
     pub status: Status,
@@ -167,7 +167,7 @@ impl SampleCheck {
     /// Returns `None` unless the event is a sample of the subject.
     pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<SampleResult> {
         let read: &dyn Fn(Sampled) -> Option<i64> = match (event, &self.subject) {
-            (Event::Sample(sample), Subject::Partition { index, .. })
+            (Event::Sample(sample), SampleScope::Partition { index, .. })
                 if sample.partition == *index =>
             {
                 &move |sampled| of_partition(sampled, sample)

@@ -4,9 +4,9 @@ use isrlab_sim::event::Allowance;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::summary::ReadAt;
 
-use crate::fault_runs::{Run, run, run_text, text};
+use crate::fault_runs::{FaultRun, run, run_text, text};
 
-fn allowances(run: &Run) -> Vec<Option<Allowance>> {
+fn allowances(run: &FaultRun) -> Vec<Option<Allowance>> {
     let mut all: Vec<_> = run
         .summary
         .history

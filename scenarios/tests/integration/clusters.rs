@@ -5,8 +5,8 @@ use isrlab_protocol::{Acks, Profile};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node, PartitionStart,
-    Partitioner, ProducerSpec,
+    Arrivals, BrokerSpec, ClusterSpec, FaultEffect, Impairment, LinkSet, LinkSpec, Node,
+    PartitionStart, Partitioner, ProducerSpec,
 };
 
 fn spec_under(text: &str, profile: &str) -> ClusterSpec {
@@ -198,7 +198,7 @@ fn clones_have_names_partitions_and_links_of_their_own() {
     );
 
     let (length, extra) = (SimDuration::from_secs(1), SimDuration::from_millis(1));
-    let links = |client, how| Effect::Links {
+    let links = |client, how| FaultEffect::Links {
         links: LinkSet::Connections(client, None),
         how,
         length,

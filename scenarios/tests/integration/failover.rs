@@ -2,11 +2,11 @@
 
 use isrlab_protocol::controller::ControllerRules;
 use isrlab_scenarios::Status::{Held, Violated};
-use isrlab_scenarios::{Scenario, Verdict};
+use isrlab_scenarios::{ExpectationResult, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{
-    BrokerFault, BrokerRef, Effect, FailoverCause, FaultSpec, Impairment, LinkSet, LinkSpec, Node,
-    Stop, Target,
+    BrokerFault, BrokerRef, FailoverCause, FaultEffect, FaultSpec, Impairment, LinkSet, LinkSpec,
+    Node, Stop, Target,
 };
 
 use crate::outcome::evaluate;
@@ -46,11 +46,11 @@ events = [{ change = "election", leaders = [1, 2], at = ["15.5s"] }]
 within = "1.5s"
 "#;
 
-fn verdict(text: &str) -> Verdict {
+fn verdict(text: &str) -> ExpectationResult {
     verdict_under(text, None)
 }
 
-fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
+fn verdict_under(text: &str, profile: Option<&str>) -> ExpectationResult {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let profile = profile.map_or(scenario.profiles()[0].clone(), |name| name.parse().unwrap());
     evaluate(&scenario, &profile, 1).1.remove(0)
@@ -224,7 +224,7 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
     let stop = BrokerFault::Stop(Stop::PowerLoss(unflushed), None);
     assert_eq!(
         power_loss.effect,
-        Effect::Brokers(Target::One(leader), stop)
+        FaultEffect::Brokers(Target::One(leader), stop)
     );
     let cut = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
     let others = vec![
@@ -240,7 +240,7 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
     };
     assert_eq!(
         cut.effect,
-        Effect::Links {
+        FaultEffect::Links {
             links,
             how: Impairment::Drop,
             length
@@ -249,7 +249,7 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
     let failover = fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\"").unwrap();
     assert_eq!(
         failover.effect,
-        Effect::Controller(FailoverCause::Pause, length)
+        FaultEffect::Controller(FailoverCause::Pause, length)
     );
     for (text, wanted) in [
         (

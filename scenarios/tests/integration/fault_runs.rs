@@ -17,7 +17,7 @@ producer = [{ name = "app", rate = "5/s", acks = "all" }]
 "#;
 
 #[derive(Default)]
-pub(crate) struct Run {
+pub(crate) struct FaultRun {
     pub summary: RunSummary,
     /// By fault: when it began, and the broker that it named.
     pub starts: Vec<Option<SimTime>>,
@@ -26,7 +26,7 @@ pub(crate) struct Run {
     pub elected_by: Vec<IsrAuthor>,
 }
 
-impl Observer for Run {
+impl Observer for FaultRun {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             &Event::Change(Change::FaultStarted { fault, broker, .. }) => {
@@ -46,7 +46,7 @@ impl Observer for Run {
     }
 }
 
-impl Run {
+impl FaultRun {
     pub(crate) fn had_effect(&self, fault: usize) -> bool {
         self.summary.exercised.faults[fault].1 > 0
     }
@@ -68,20 +68,20 @@ pub(crate) fn refusal(fault: &str) -> String {
         .to_string()
 }
 
-pub(crate) fn run(version: &str, faults: &[&str]) -> Run {
+pub(crate) fn run(version: &str, faults: &[&str]) -> FaultRun {
     run_text(version, &text(faults))
 }
 
 /// Runs a whole scenario with seed 1.
-pub(crate) fn run_text(version: &str, text: &str) -> Run {
+pub(crate) fn run_text(version: &str, text: &str) -> FaultRun {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario
         .cluster_spec(&format!("kafka-{version}").parse().unwrap())
         .unwrap();
-    let mut run = Run {
+    let mut run = FaultRun {
         starts: vec![None; spec.faults.len()],
         brokers: vec![None; spec.faults.len()],
-        ..Run::default()
+        ..FaultRun::default()
     };
     run.summary = simulate(&spec, 1, &mut run);
     run

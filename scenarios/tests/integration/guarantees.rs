@@ -92,7 +92,7 @@ fn the_checks_of_an_election_count_only_after_one() {
         assert_eq!(result(&crashed, property), Some(Held), "{property:?}");
     }
     let old = run("kafka-0.10.2", &crash);
-    for property in [FencedNotInIsr, IsrAndElrDisjoint, TruncationKeepsPrefix] {
+    for property in [FencedNotInIsr, IsrAndElrApart, TruncationKeepsPrefix] {
         assert_eq!(result(&old, property), None, "{property:?}");
     }
 }

@@ -3,7 +3,7 @@
 use isrlab_protocol::Profile;
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::Status::Held;
-use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
+use isrlab_scenarios::{ExpectationObserver, ExpectationResult, Scenario};
 use isrlab_sim::event::{NoObserver, Observer};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
@@ -28,7 +28,7 @@ pub(crate) fn evaluate(
     scenario: &Scenario,
     profile: &Profile,
     seed: u64,
-) -> (RunSummary, Vec<Verdict>) {
+) -> (RunSummary, Vec<ExpectationResult>) {
     let mut simulation = Simulation::new(&scenario.cluster_spec(profile).unwrap(), seed).unwrap();
     let mut observer = ExpectationObserver::new(scenario, profile);
     let sample_every = Some(scenario.sample_every());

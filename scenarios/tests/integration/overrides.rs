@@ -3,7 +3,7 @@
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Axis, Scenario, Selection, library};
 use isrlab_sim::engine::{Distribution, SimDuration};
-use isrlab_sim::spec::{Arrivals, ClusterSpec, Effect, Impairment};
+use isrlab_sim::spec::{Arrivals, ClusterSpec, FaultEffect, Impairment};
 
 fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> {
     scenario
@@ -88,7 +88,7 @@ fn values_of_every_section_can_be_set() {
     let effect = &spec.faults[0].effect;
     assert!(matches!(
         effect,
-        Effect::Links {
+        FaultEffect::Links {
             how: Impairment::Stall,
             ..
         }

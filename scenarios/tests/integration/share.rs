@@ -5,7 +5,7 @@ use isrlab_protocol::share::{RecordState, ShareSettings};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Evaluation, Event, LagParts, NoObserver, Observer};
-use isrlab_sim::summary::{LagSummary, METRICS, MetricId, Progress, ReadAt, RunSummary};
+use isrlab_sim::summary::{BacklogState, LagSummary, METRICS, MetricId, ReadAt, RunSummary};
 
 use crate::outcome::{simulate, spec};
 
@@ -413,7 +413,10 @@ fn the_end_of_a_large_batch_is_no_recovery() {
         [[producer]]\nname = 'p'\nrecords = 130\nrecord.bytes = 100
         arrivals = { kind = 'recorded', times = ['100ms', '58s'] }",
     );
-    assert_eq!(lag.readers["g"].backlog.progress(), Progress::KeepsUp(None));
+    assert_eq!(
+        lag.readers["g"].backlog.progress(),
+        BacklogState::KeepsUp(None)
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use IsrChangeKind::{Expand, Shrink};
 use Status::{Held, NotTested, Violated};
 use isrlab_protocol::TimeMs;
-use isrlab_scenarios::{ExpectationObserver, Scenario, Status, Verdict};
+use isrlab_scenarios::{ExpectationObserver, ExpectationResult, Scenario, Status};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
@@ -56,7 +56,12 @@ fn checked() -> RunSummary {
 }
 
 /// The file has a duration of 60 s.
-fn evaluate(duration: &str, expect: &str, changes: &[Timed], summary: &RunSummary) -> Verdict {
+fn evaluate(
+    duration: &str,
+    expect: &str,
+    changes: &[Timed],
+    summary: &RunSummary,
+) -> ExpectationResult {
     let overrides = [("duration".to_owned(), duration.to_owned())];
     let scenario = scenario(expect)
         .with_overrides(&overrides)
@@ -69,7 +74,7 @@ fn evaluate(duration: &str, expect: &str, changes: &[Timed], summary: &RunSummar
     scenario.evaluate(&profile, &observer, summary).remove(0)
 }
 
-fn holds(condition: &str, summary: &RunSummary) -> Verdict {
+fn holds(condition: &str, summary: &RunSummary) -> ExpectationResult {
     evaluate("60s", &format!("holds = '{condition}'"), &[], summary)
 }
 
@@ -430,7 +435,7 @@ fn another_duration_keeps_the_sample_of_an_expectation() {
     assert_eq!(longer.sample_every().to_string(), "100ms");
 }
 
-fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
+fn run(scenario: &Scenario) -> (RunSummary, Vec<ExpectationResult>) {
     crate::outcome::evaluate(scenario, &scenario.profiles()[0], 1)
 }
 

@@ -1,19 +1,20 @@
 //! Findings of `isrlab fuzz` in versions with ZooKeeper.
 
 use isrlab_protocol::properties::Property;
-use isrlab_sim::history::{Recovery, Violation};
+use isrlab_sim::history::{PartitionViolation, Recovery};
 
-use crate::fault_runs::{Run, run, run_text, text};
+use crate::fault_runs::{FaultRun, run, run_text, text};
 
 /// Returns each violation as `PROPERTY:CAUSE`. It leaves out a risk whose cause has also done harm.
-fn findings(run: &Run) -> Vec<String> {
-    let (risks, harms): (Vec<&Violation>, Vec<_>) = run
+fn findings(run: &FaultRun) -> Vec<String> {
+    let (risks, harms): (Vec<&PartitionViolation>, Vec<_>) = run
         .summary
         .history
         .violations
         .iter()
         .partition(|violation| violation.property == Property::CandidatesComplete);
-    let is_only_risk = |risk: &&&Violation| harms.iter().all(|harm| harm.cause != risk.cause);
+    let is_only_risk =
+        |risk: &&&PartitionViolation| harms.iter().all(|harm| harm.cause != risk.cause);
 
     let mut names: Vec<_> = harms
         .iter()
@@ -32,7 +33,7 @@ const ADDED_REPLICA_LEADS: [&str; 3] = [
     "kind = 'shutdown', broker = 1, at = '10s', restart.after = '30s'",
 ];
 
-fn after_added_replica_leads(keys: &str, version: &str, faults: &[&str]) -> Run {
+fn after_added_replica_leads(keys: &str, version: &str, faults: &[&str]) -> FaultRun {
     let cluster = text(&[&ADDED_REPLICA_LEADS, faults].concat());
     run_text(
         version,

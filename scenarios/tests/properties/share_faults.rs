@@ -3,7 +3,7 @@
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::NoObserver;
-use isrlab_sim::spec::{ClusterSpec, Effect, FaultSpec, Schedule, WriteFault};
+use isrlab_sim::spec::{ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, WriteFault};
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunOptions, Simulation};
 use proptest::prelude::*;
@@ -39,8 +39,8 @@ proptest! {
         group.alterations = alterations.map(|(at, to)| (SimTime::from_millis(at), existing(at, to))).collect();
         spec.faults = faults.iter().enumerate().map(|(number, &(at, length, kind))| FaultSpec {
             name: format!("fault-{number}"),
-            schedule: Schedule::once(SimTime::from_millis(at)),
-            effect: Effect::ShareWrites { group: 0, fault: match kind {
+            schedule: FaultSchedule::once(SimTime::from_millis(at)),
+            effect: FaultEffect::ShareWrites { group: 0, fault: match kind {
                 0 => WriteFault::Fails,
                 1 => WriteFault::ResponseLost,
                 _ => WriteFault::Late(SimDuration::from_millis(700)),

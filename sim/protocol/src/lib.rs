@@ -45,7 +45,7 @@ pub mod value;
 pub use follower_state::{FollowerState, FollowerTimers};
 pub use leader::checks::{InvariantState, check_step, high_watermark_advances};
 pub use leader::{FetchEffect, LeaderSettings, PartitionLeader};
-pub use log::{History, TermId};
+pub use log::{History, StintId};
 pub use log_offsets::LogOffsets;
 pub use membership::{IsrProfile, IsrRules, NewLeaderReset};
 pub use produce::{Acks, ProduceError};

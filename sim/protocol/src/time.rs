@@ -210,12 +210,12 @@ impl fmt::Display for SimDuration {
 )]
 pub struct ParseDurationError {
     text: String,
-    pub(crate) problem: Problem,
+    pub(crate) problem: DurationProblem,
 }
 
 /// Why a text is not a duration. The message continues a sentence about that text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Problem {
+pub(crate) enum DurationProblem {
     #[error("does not start with a plain decimal number")]
     NotANumber,
     #[error("has an unknown unit")]
@@ -248,18 +248,18 @@ impl FromStr for SimDuration {
 }
 
 /// Parses a duration into nanoseconds. It uses only integers, because an `f64` would lose digits.
-fn parse_nanos(text: &str) -> Result<u64, Problem> {
+fn parse_nanos(text: &str) -> Result<u64, DurationProblem> {
     let unit_start = text
         .find(|c: char| !c.is_ascii_digit() && c != '.')
         .unwrap_or(text.len());
     let (number, unit) = text.split_at(unit_start);
     let (whole, decimals) = match number.split_once('.') {
-        Some((_, "")) => return Err(Problem::NotANumber),
+        Some((_, "")) => return Err(DurationProblem::NotANumber),
         Some(parts) => parts,
         None => (number, ""),
     };
     if whole.is_empty() || decimals.contains('.') {
-        return Err(Problem::NotANumber);
+        return Err(DurationProblem::NotANumber);
     }
 
     let nanos_per_unit = match unit {
@@ -270,16 +270,18 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
         "m" => 60 * NANOS_PER_SEC,
         "h" => 3600 * NANOS_PER_SEC,
         "d" => 86_400 * NANOS_PER_SEC,
-        "" => return Err(Problem::NoUnit),
-        _ => return Err(Problem::UnknownUnit),
+        "" => return Err(DurationProblem::NoUnit),
+        _ => return Err(DurationProblem::UnknownUnit),
     };
 
-    let whole: u64 = whole.parse().map_err(|_| Problem::TooLong)?;
-    let whole_nanos = whole.checked_mul(nanos_per_unit).ok_or(Problem::TooLong)?;
+    let whole: u64 = whole.parse().map_err(|_| DurationProblem::TooLong)?;
+    let whole_nanos = whole
+        .checked_mul(nanos_per_unit)
+        .ok_or(DurationProblem::TooLong)?;
     let decimals = decimals.trim_end_matches('0');
     match whole_nanos.checked_add(decimal_part(decimals, nanos_per_unit)) {
-        None => Err(Problem::TooLong),
-        Some(0) if !decimals.is_empty() => Err(Problem::TooFine),
+        None => Err(DurationProblem::TooLong),
+        Some(0) if !decimals.is_empty() => Err(DurationProblem::TooFine),
         Some(nanos) => Ok(nanos),
     }
 }
@@ -356,23 +358,23 @@ mod tests {
         for text in [
             "", "ms", "-1ms", "+1ms", ".5s", "1.s", "1.2.3s", " 1s", "٣s",
         ] {
-            assert_eq!(problem(text), Problem::NotANumber, "{text:?}");
+            assert_eq!(problem(text), DurationProblem::NotANumber, "{text:?}");
         }
         for text in ["10", "1.5"] {
-            assert_eq!(problem(text), Problem::NoUnit, "{text:?}");
+            assert_eq!(problem(text), DurationProblem::NoUnit, "{text:?}");
         }
         for text in ["1 s", "1sec", "1S", "1e3s", "1w", "1s "] {
-            assert_eq!(problem(text), Problem::UnknownUnit, "{text:?}");
+            assert_eq!(problem(text), DurationProblem::UnknownUnit, "{text:?}");
         }
         for text in ["0.4ns", "0.0000000001s", "0.000000000000000000001h"] {
-            assert_eq!(problem(text), Problem::TooFine, "{text:?}");
+            assert_eq!(problem(text), DurationProblem::TooFine, "{text:?}");
         }
         for text in [
             "18446744073.709551616s",
             "99999999999999999999999ns",
             "5124096h",
         ] {
-            assert_eq!(problem(text), Problem::TooLong, "{text:?}");
+            assert_eq!(problem(text), DurationProblem::TooLong, "{text:?}");
         }
         assert_eq!(
             "10".parse::<SimDuration>().unwrap_err().to_string(),

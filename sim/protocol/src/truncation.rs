@@ -18,7 +18,7 @@
 //! Sources: KIP-101 (leader epochs instead of the high watermark), KIP-279 (a second request after
 //! quick elections) and KIP-320 (leader epochs in fetches).
 
-use super::log::{EndOfEpoch, History, NO_EPOCH, TermId};
+use super::log::{EndOfEpoch, History, NO_EPOCH, StintId};
 use super::profile::FollowerTruncation;
 use super::types::Offset;
 
@@ -40,8 +40,8 @@ pub trait EpochLog {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogView<'a> {
     pub history: &'a History,
-    /// Identifies the log: the term (one leader's appends in one epoch) that it ends in.
-    pub term: TermId,
+    /// Identifies the log: the stint (one leader's appends in one epoch) that it ends in.
+    pub stint: StintId,
     /// The log end offset.
     pub end: Offset,
 }
@@ -49,7 +49,7 @@ pub(crate) struct LogView<'a> {
 impl EpochLog for LogView<'_> {
     #[inline]
     fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch {
-        self.history.end_of_epoch(self.term, self.end, epoch)
+        self.history.end_of_epoch(self.stint, self.end, epoch)
     }
 }
 

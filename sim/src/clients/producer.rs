@@ -2,9 +2,9 @@
 //!
 //! An arrival is a group of records that the application passes to the producer at one time.
 //!
-//! [`Producer`] chooses a partition for each arrival. The *client* (`client::Producer`) batches, sends and retries
+//! [`ProducerApplication`] chooses a partition for each arrival. The *client* (`client::Producer`) batches, sends and retries
 //! the records. It acts through [`ClientEffects`], which turns its calls into messages, timers and events.
-//! The producer of a mirror has no arrivals. Its task calls [`Producer::send`], and gets a [`Callback`] for each batch.
+//! The producer of a mirror has no arrivals. Its task calls [`ProducerApplication::send`], and gets a [`Callback`] for each batch.
 
 use std::ops::Range;
 
@@ -17,8 +17,8 @@ use crate::hardware::scheduled::Scheduled;
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
 use crate::summary::{RunSummary, WaitEnd};
 use isrlab_protocol::client::{
-    self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, RequestKind, Shortage,
-    SizeLimit, StickyPartitioner, Timer,
+    self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, ProducerTimer, RequestKind,
+    Shortage, SizeLimit, StickyPartitioner,
 };
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{
@@ -29,7 +29,7 @@ use isrlab_protocol::{Acks, ProduceError};
 
 /// A producer's client, with the load that its application offers.
 #[derive(Clone, Debug)]
-pub(crate) struct Producer {
+pub(crate) struct ProducerApplication {
     arrivals: ArrivalSchedule,
     records_per_arrival: u32,
     record_bytes: u32,
@@ -48,7 +48,7 @@ pub(crate) struct Producer {
 #[derive(Clone, Debug)]
 struct Sticky {
     partitioner: StickyPartitioner,
-    random: engine::Stream,
+    random: engine::RandomStream,
 }
 
 /// The connections of a producer, and the other state that [`ClientEffects`] needs while the client is borrowed.
@@ -68,7 +68,7 @@ struct Sockets {
     /// The generation of the current connection to each broker.
     generations: Vec<Generation>,
     /// Chooses among equal brokers, and varies backoffs.
-    random: Box<engine::Stream>,
+    random: Box<engine::RandomStream>,
     /// The outcomes that a mirror's task has not taken yet; `None` for any other producer.
     callbacks: Option<Vec<Callback>>,
 }
@@ -93,7 +93,7 @@ pub(crate) struct Callback {
     pub error: Option<ProduceError>,
 }
 
-impl Producer {
+impl ProducerApplication {
     /// Builds the producer with index `producer`. `metadata` is the version of its first metadata.
     pub(crate) fn new(
         cluster: &ClusterSpec,
@@ -123,7 +123,7 @@ impl Producer {
         };
 
         let is_of_mirror = cluster.lag.task_of_producer(producer).is_some();
-        Producer {
+        ProducerApplication {
             arrivals,
             records_per_arrival: spec.records_per_arrival,
             record_bytes: spec.record_bytes,
@@ -246,7 +246,7 @@ impl Producer {
     pub(crate) fn on_timer(
         &mut self,
         broker: BrokerIndex,
-        timer: Timer,
+        timer: ProducerTimer,
         cx: &mut ClientContext<'_>,
     ) {
         self.client
@@ -413,7 +413,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.sockets.generations[broker].advance();
     }
 
-    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
+    fn schedule(&mut self, timer: ProducerTimer, broker: usize, at: SimTime) {
         self.cx.schedule(
             at,
             Scheduled::ProducerTimer(self.sockets.producer, BrokerIndex(broker as u16), timer),

@@ -5,7 +5,7 @@
 //! stream gives the same durations everywhere.
 
 use super::SimDuration;
-use super::random::Stream;
+use super::random::RandomStream;
 
 /// A distribution of durations.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -99,7 +99,7 @@ impl Distribution {
 
     /// Draws a duration, rounded to the nearest nanosecond. It saturates at [`SimDuration::MAX`].
     #[inline]
-    pub fn sample(&self, stream: &mut Stream) -> SimDuration {
+    pub fn sample(&self, stream: &mut RandomStream) -> SimDuration {
         match *self {
             Self::Constant(duration) => duration,
             Self::Uniform { min, max } => min + stream.duration_up_to(max - min),
@@ -111,7 +111,7 @@ impl Distribution {
     }
 }
 
-impl Stream {
+impl RandomStream {
     /// Draws a whole number of nanoseconds from 0 to `max`, both included.
     #[inline]
     pub(crate) fn duration_up_to(&mut self, max: SimDuration) -> SimDuration {
@@ -131,7 +131,7 @@ fn scaled(duration: SimDuration, factor: f64) -> SimDuration {
 /// The Box-Muller transform. It drops the second number of the pair, so that a sample depends only
 /// on its own two draws.
 #[inline]
-fn standard_normal(stream: &mut Stream) -> f64 {
+fn standard_normal(stream: &mut RandomStream) -> f64 {
     let radius = libm::sqrt(-2.0 * libm::log(stream.unit_open()));
     radius * libm::cos(std::f64::consts::TAU * stream.unit())
 }

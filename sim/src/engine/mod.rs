@@ -29,5 +29,5 @@ mod scheduler;
 
 pub use distribution::{Distribution, DistributionError};
 pub use isrlab_protocol::time::{SimDuration, SimTime};
-pub use random::{Stream, Streams};
+pub use random::{RandomStream, Streams};
 pub use scheduler::Scheduler;

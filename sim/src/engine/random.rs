@@ -39,8 +39,8 @@ impl Streams {
     /// Returns the stream of one actor for one purpose.
     ///
     /// Each call starts at the beginning, so two calls give the same draws.
-    pub fn stream(&self, actor: &str, purpose: &str) -> Stream {
-        Stream {
+    pub fn stream(&self, actor: &str, purpose: &str) -> RandomStream {
+        RandomStream {
             generator: ChaCha8Rng::from_seed(key(self.seed, actor, purpose)),
         }
     }
@@ -48,11 +48,11 @@ impl Streams {
 
 /// A sequence of random draws that depends only on seed, actor and purpose.
 #[derive(Clone, Debug)]
-pub struct Stream {
+pub struct RandomStream {
     generator: ChaCha8Rng,
 }
 
-impl Stream {
+impl RandomStream {
     /// Draws 64 uniform bits.
     #[inline]
     pub fn next_u64(&mut self) -> u64 {

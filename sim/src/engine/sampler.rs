@@ -2,7 +2,7 @@
 //!
 //! A sampler owns its stream, so it can draw several samples ahead without changing any result.
 
-use crate::engine::{Distribution, SimDuration, Stream, Streams};
+use crate::engine::{Distribution, RandomStream, SimDuration, Streams};
 
 /// The number of samples that are drawn together. More would save visits to the stream, but enlarge every sampler.
 const AHEAD: usize = 6;
@@ -12,7 +12,7 @@ const AHEAD: usize = 6;
 pub(crate) enum Sampler {
     Constant(SimDuration),
     Random {
-        source: Box<Random>,
+        source: Box<SampleSource>,
         /// Samples that were drawn ahead. In a large cluster each visit of `source` misses the cache.
         samples: [SimDuration; AHEAD],
         /// The index of the next unused sample; [`AHEAD`] if all are used.
@@ -22,12 +22,12 @@ pub(crate) enum Sampler {
 
 /// The large part of a sampler, which is needed only to refill its samples.
 #[derive(Clone, Debug)]
-pub(crate) struct Random {
+pub(crate) struct SampleSource {
     distribution: Distribution,
-    stream: Stream,
+    stream: RandomStream,
 }
 
-impl Random {
+impl SampleSource {
     #[inline(never)]
     fn fill(&mut self, samples: &mut [SimDuration]) {
         samples.fill_with(|| self.distribution.sample(&mut self.stream));
@@ -45,7 +45,7 @@ impl Sampler {
         match distribution {
             Distribution::Constant(duration) => Sampler::Constant(duration),
             _ => Sampler::Random {
-                source: Box::new(Random {
+                source: Box::new(SampleSource {
                     distribution,
                     stream: streams.stream(actor, purpose),
                 }),

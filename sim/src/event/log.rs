@@ -1,7 +1,7 @@
 //! A copy of a replica's log, stored as ranges of offsets.
 //!
-//! A *term* is the records that one leader appended in one epoch. A [`Span`] is a range of offsets within one
-//! term. Two logs have the same record at an offset if their spans there have the same term.
+//! A *stint* is the records that one leader appended in one epoch. A [`Span`] is a range of offsets within one
+//! stint. Two logs have the same record at an offset if their spans there have the same stint.
 
 use isrlab_protocol::Offset;
 pub use isrlab_protocol::log::Span;
@@ -25,11 +25,11 @@ impl Log {
         self.last.map_or(0, |last| last.end)
     }
 
-    /// Appends records that start at the log end offset. Records of the same term extend the last span.
+    /// Appends records that start at the log end offset. Records of the same stint extend the last span.
     #[inline(always)]
     pub(crate) fn append(&mut self, span: Span) {
         match &mut self.last {
-            Some(last) if last.term == span.term => last.end = span.end,
+            Some(last) if last.stint == span.stint => last.end = span.end,
             last => self.earlier.extend(last.replace(span)),
         }
     }
@@ -60,7 +60,7 @@ impl Log {
     #[inline]
     pub(crate) fn contains(&self, span: Span) -> bool {
         let covers = |ours: &Span| {
-            ours.term == span.term && ours.start <= span.start && span.end <= ours.end
+            ours.stint == span.stint && ours.start <= span.start && span.end <= ours.end
         };
         self.last.as_ref().is_some_and(covers) || self.earlier.iter().any(covers)
     }
@@ -68,7 +68,7 @@ impl Log {
     /// Whether it has any record of `span`.
     pub(crate) fn overlaps(&self, span: Span) -> bool {
         self.between(span.start, span.end)
-            .any(|ours| ours.term == span.term)
+            .any(|ours| ours.stint == span.stint)
     }
 
     /// Whether it has the last record of `span`.
@@ -95,10 +95,10 @@ impl Log {
         self.between(start, end).flat_map(|ours| {
             let others = other
                 .between(ours.start, ours.end)
-                .filter(move |theirs| theirs.term != ours.term);
+                .filter(move |theirs| theirs.stint != ours.stint);
             others.map(move |theirs| {
                 let our_part = Span {
-                    term: ours.term,
+                    stint: ours.stint,
                     ..theirs
                 };
                 [our_part, theirs]

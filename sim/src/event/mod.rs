@@ -28,7 +28,7 @@ pub use evaluation::{Evaluation, Evaluations};
 pub use lag::{Drained, ExcessRises, LagParts, LagSample, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;
-pub use record::{Batch, Candidates, Evidence, RecordEvent, Replica, Status};
+pub use record::{Batch, Candidates, Evidence, PartitionStatus, RecordEvent, Replica};
 pub(crate) use resource::Meter;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use scope::Scope;
@@ -219,7 +219,7 @@ pub enum Event<'a> {
     Evidence(Evidence),
     /// A leader handled an append, a fetch or an ISR check; see [`Interest::leaders`].
     #[serde(untagged)]
-    Step(Step<'a>),
+    Step(ObservedStep<'a>),
 }
 
 impl From<Change> for Event<'_> {
@@ -353,7 +353,7 @@ pub enum StepKind {
 /// One step of a partition's leader.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(transparent)]
-pub struct Step<'a> {
+pub struct ObservedStep<'a> {
     /// The broker's clock, in milliseconds since the Unix epoch.
     #[serde(skip)]
     pub clock_ms: TimeMs,

@@ -1,7 +1,7 @@
 //! The events about records, and the evidence for the history checker.
 //!
 //! Events identify records in two ways. A producer numbers its records for one partition, its [`Stream`], and
-//! a [`Batch`] is a range of those numbers. In a log, a [`Span`] is a range of offsets within one *term*: the records
+//! a [`Batch`] is a range of those numbers. In a log, a [`Span`] is a range of offsets within one *stint*: the records
 //! that one leader appended in one epoch. [`RecordEvent::Appended`] has both, and so links them.
 
 use serde::Serialize;
@@ -91,7 +91,7 @@ pub enum RecordEvent {
         consumer: u32,
         /// The source of the records.
         partition: PartitionIndex,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
     },
     /// A mirror has polled a span of its source. It sends the records as those of `stream` from the
@@ -101,7 +101,7 @@ pub enum RecordEvent {
         stream: Stream,
         /// The number of the first record in `stream`.
         first: Option<u64>,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
     },
     /// A mirror continues at another offset, because its source no longer has the previous one.
@@ -116,21 +116,21 @@ pub enum RecordEvent {
     Stored {
         /// Where the records are.
         partition: PartitionIndex,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
     },
     /// A leader deleted records because of its retention settings. They cannot be lost any more.
     Expired {
         /// Where the records were.
         partition: PartitionIndex,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
     },
     /// A leader appended records.
     Appended {
         /// The partition, and the broker that has this log.
         replica: Replica,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
         /// The producer's numbers of the records.
         batch: Batch,
@@ -139,7 +139,7 @@ pub enum RecordEvent {
     Replicated {
         /// The partition, and the broker that has this log.
         replica: Replica,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
     },
     /// A replica set its high watermark to `offset`, which can equal the former value.
@@ -253,14 +253,14 @@ pub enum Evidence {
         /// The partition whose health changed.
         partition: PartitionIndex,
         /// The health from now on.
-        status: Status,
+        status: PartitionStatus,
     },
     /// A leader assumes that a replica has records that it may lack: those in `span`, and older
     /// ones at the same offsets.
     AssumedReplicated {
         /// The partition, and the broker that has this log.
         replica: Replica,
-        /// The term and the offsets of the records.
+        /// The stint and the offsets of the records.
         span: Span,
         /// The cause to blame if the replica later leads without the records.
         cause: Cause,
@@ -358,7 +358,7 @@ pub struct Candidates {
 
 /// The health of a partition, as the controller and an operator see it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Status {
+pub struct PartitionStatus {
     /// The number of replicas, without those that a reassignment is adding.
     pub replication_factor: u8,
     /// The replication factor minus the size of the ISR, at least 0.
@@ -378,10 +378,10 @@ pub struct Status {
     pub reassignment_backlog: Option<u8>,
 }
 
-impl Status {
+impl PartitionStatus {
     /// Whether it differs from `old` only in `is_at_min_isr`. That alone is no progress.
-    pub(crate) fn only_crosses_min_isr(self, old: Status) -> bool {
-        self == Status {
+    pub(crate) fn only_crosses_min_isr(self, old: PartitionStatus) -> bool {
+        self == PartitionStatus {
             is_at_min_isr: !old.is_at_min_isr,
             ..old
         }

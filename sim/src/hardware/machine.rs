@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use super::network::Network;
 use super::scheduled::Scheduled;
 use crate::engine::sampler::Sampler;
-use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
+use crate::engine::{Distribution, RandomStream, SimDuration, SimTime, Streams};
 use crate::spec::{BrokerSpec, ReplicationSettings, TimerPhases};
-use isrlab_protocol::node::{ConnectionId, Delay, Message};
+use isrlab_protocol::node::{ConnectionId, DelayKind, Message};
 
 /// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
 const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
@@ -23,7 +23,7 @@ const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
 /// The value is a judgement: a lower one would also count short bursts.
 const QUEUE_TIME_MAX: SimDuration = SimDuration::from_secs(1);
 
-/// One sampler for each kind of [`Delay`].
+/// One sampler for each kind of [`DelayKind`].
 #[derive(Clone, Debug)]
 struct DelaySamplers {
     startup: Sampler,
@@ -57,7 +57,7 @@ pub(crate) struct Machine {
     pub saturated_until: Option<SimTime>,
     delays: DelaySamplers,
     /// The random stream that decides the broker's races.
-    pub races: Stream,
+    pub races: RandomStream,
     /// The time between ISR checks.
     check_period: SimDuration,
     /// When the next ISR check is due.
@@ -109,15 +109,15 @@ impl Machine {
         }
     }
 
-    pub(crate) fn draw(&mut self, delay: Delay) -> SimDuration {
+    pub(crate) fn draw(&mut self, delay: DelayKind) -> SimDuration {
         let sampler = match delay {
-            Delay::Startup => &mut self.delays.startup,
-            Delay::Recovery => &mut self.delays.recovery,
-            Delay::Reconnect => &mut self.delays.reconnect,
-            Delay::Metadata => &mut self.delays.metadata,
-            Delay::Handover => &mut self.delays.handover,
-            Delay::Shutdown => &mut self.delays.shutdown,
-            Delay::Backoff => &mut self.delays.backoff,
+            DelayKind::Startup => &mut self.delays.startup,
+            DelayKind::Recovery => &mut self.delays.recovery,
+            DelayKind::Reconnect => &mut self.delays.reconnect,
+            DelayKind::Metadata => &mut self.delays.metadata,
+            DelayKind::Handover => &mut self.delays.handover,
+            DelayKind::Shutdown => &mut self.delays.shutdown,
+            DelayKind::Backoff => &mut self.delays.backoff,
         };
         sampler.sample()
     }

@@ -25,7 +25,7 @@ pub(crate) enum Scheduled {
     /// An application passes records to this producer.
     Arrival(u32),
     /// A timer that this producer's client has set expires.
-    ProducerTimer(u32, BrokerIndex, client::Timer),
+    ProducerTimer(u32, BrokerIndex, client::ProducerTimer),
     /// The broker's periodic check for followers that are out of sync.
     IsrCheck(BrokerIndex),
     /// After a pause, the overdue check reaches the broker's replica with this index.

@@ -47,16 +47,16 @@ impl Turn {
     }
 }
 
-/// Consecutive records of one term.
+/// Consecutive records of one stint.
 #[derive(Clone, Debug)]
-struct TermRecords {
+struct StintRecords {
     span: Span,
     turns: SmallVec<[Turn; 2]>,
     /// The ends of the blocks at the start of `span`, ascending. The turns of a block are sorted by producer.
     block_ends: Cuts,
 }
 
-impl TermRecords {
+impl StintRecords {
     /// Whether it is known how many records each producer has below `offset`.
     fn can_split_at(&self, offset: Offset) -> bool {
         offset == self.span.start
@@ -145,7 +145,7 @@ fn cuts<'a>(span: Span, logs: impl Iterator<Item = &'a Log>) -> Cuts {
 /// Maps the records of a partition to their producers. Records that it had at time 0 have none.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Authors {
-    ranges: SmallVec<[TermRecords; 1]>,
+    ranges: SmallVec<[StintRecords; 1]>,
     /// A range is compacted when it has at least this many turns, and no spare capacity.
     turns_max: usize,
 }
@@ -170,14 +170,14 @@ impl Authors {
         let records = span.records() as u32;
         let turn = Turn { producer, records };
 
-        let same_term = self
+        let same_stint = self
             .ranges
             .iter_mut()
             .rev()
             .take(RECENT_RANGES)
-            .find(|range| range.span.term == span.term);
-        let Some(range) = same_term.filter(|range| range.span.end == span.start) else {
-            self.ranges.push(TermRecords {
+            .find(|range| range.span.stint == span.stint);
+        let Some(range) = same_stint.filter(|range| range.span.end == span.start) else {
+            self.ranges.push(StintRecords {
                 span,
                 turns: SmallVec::from_slice(&[turn]),
                 block_ends: Cuts::new(),

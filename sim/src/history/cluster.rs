@@ -4,12 +4,12 @@
 //! or to name the cause of a violation. This file passes each event to the part of the checker that stores it.
 
 use super::HistoryChecker;
-use super::Violation;
+use super::PartitionViolation;
 use super::gauges::Obstacles;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
 use crate::event::{
-    BrokerChangeKind, Cause, Change, Evidence, PartitionIndex, Removal, Status, Stream,
+    BrokerChangeKind, Cause, Change, Evidence, PartitionIndex, PartitionStatus, Removal, Stream,
 };
 use isrlab_protocol::Offset;
 use isrlab_protocol::properties::Property;
@@ -151,9 +151,9 @@ impl HistoryChecker {
                 property,
                 evaluation,
             } => self.record(property, evaluation, partition),
-            Evidence::ShutdownMissed { broker } => self.findings.add(Violation {
+            Evidence::ShutdownMissed { broker } => self.findings.add(PartitionViolation {
                 broker: Some(broker),
-                ..Violation::new(
+                ..PartitionViolation::new(
                     Property::ControllerActs,
                     Cause::Unknown,
                     now,
@@ -181,7 +181,7 @@ impl HistoryChecker {
     }
 
     /// Passes a partition's new status to every part that follows its health.
-    fn set_status(&mut self, now: SimTime, partition: PartitionIndex, status: Status) {
+    fn set_status(&mut self, now: SimTime, partition: PartitionIndex, status: PartitionStatus) {
         let replicas = &mut self.partitions[partition].replicas;
         replicas.replication_factor = status.replication_factor.into();
         if !status.is_under_min_isr {

@@ -55,7 +55,7 @@ pub struct PartitionInfo {
 
 /// The settings that limit how long a record waits for its outcome.
 #[derive(Clone, Copy, Debug)]
-pub struct Deadline {
+pub struct DeliveryLimits {
     /// `delivery.timeout.ms`.
     pub delivery_timeout: SimDuration,
     /// `max.block.ms`.
@@ -76,7 +76,7 @@ pub struct ProducerInfo {
     /// For how long the producer keeps trying to send a record. A longer problem can make records fail.
     pub retry_time: SimDuration,
     /// `None` if the client has no delivery timeout, or the events lack the exact times of its outcomes.
-    pub deadline: Option<Deadline>,
+    pub deadline: Option<DeliveryLimits>,
     /// For the producer of a mirror: the source of each target partition.
     pub mirror_sources: BTreeMap<PartitionIndex, PartitionIndex>,
 }

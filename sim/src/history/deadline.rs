@@ -2,7 +2,7 @@
 //!
 //! That time counts from the return of `send`. A record for which `send` blocked has `max.block.ms` more.
 
-use super::Deadline;
+use super::DeliveryLimits;
 use super::offers::Offer;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::Evaluation;
@@ -12,7 +12,7 @@ use crate::event::Evaluation;
 const BEHIND_RETRY: &str =
     "not promised without idempotence for a batch that waits behind the retry of a later one";
 
-impl Deadline {
+impl DeliveryLimits {
     /// Judges records that had no outcome before `now`. Returns `None` if they have not waited for the timeout.
     ///
     /// `overtaken_at` is the creation time of the newest batch whose retry may be queued before them.
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn only_a_blocked_send_or_a_later_retry_extends_the_timeout() {
-        let deadline = Deadline {
+        let deadline = DeliveryLimits {
             delivery_timeout: SimDuration::from_secs(30),
             max_block: SimDuration::from_secs(5),
         };

@@ -15,11 +15,11 @@
 //! To recognise another Kafka bug, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
-use super::replicas::{Affected, Removed, Step, Tenure};
+use super::replicas::{Affected, EventOrder, Removed, Tenure};
 use crate::event::{Cause, Removal};
 use crate::suspects::{Clue, suspect};
 use isrlab_protocol::profile::{Defect, Defects};
-use isrlab_protocol::{Acks, Offset, TermId};
+use isrlab_protocol::{Acks, Offset, StintId};
 
 /// The rules, in the order in which they are tried. The first match names the cause, so the rules with the most direct
 /// evidence come first.
@@ -127,8 +127,8 @@ fn assumed_replicated(loss: &Loss) -> Option<Cause> {
 fn earlier_leader_assumed_replicated(loss: &Loss) -> Option<Cause> {
     let is_after_write = |tenure: &&Tenure| {
         tenure
-            .newest_term
-            .is_some_and(|newest| loss.span.term <= newest)
+            .newest_stint
+            .is_some_and(|newest| loss.span.stint <= newest)
     };
     loss.replicas
         .tenures
@@ -160,7 +160,7 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
     let has_deleted = removal.is_some_and(|removed| removed.reason == Removal::Reassignment);
     let assumed = replicas.assumed_replicated.iter().filter(|assumed| {
         let covers_future_records = assumed.span.end == Offset::MAX;
-        span.term <= assumed.span.term || (has_deleted && covers_future_records)
+        span.stint <= assumed.span.stint || (has_deleted && covers_future_records)
     });
     let latest = replicas.kept_wrongly.iter().chain(assumed).rfind(applies)?;
     Some(latest.cause)
@@ -205,7 +205,7 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
     let Some(destroyed) = fault.span.clip(span.start, span.end) else {
         return false;
     };
-    if destroyed.term > span.term {
+    if destroyed.stint > span.stint {
         return false;
     }
 
@@ -219,17 +219,17 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
         .is_some_and(|next| next.begins_to_lead && next.broker == fault.broker);
     let log = replicas.log(leader);
 
-    if destroyed.term == span.term {
+    if destroyed.stint == span.stint {
         // The lost records are the originals that the fault destroyed. Check that the new leader has the replacements.
         let next_election = later.find(|tenure| !tenure.begins_to_lead);
-        let term_at_election = next_election.and_then(|election| election.newest_term);
-        let is_rewritten = |term: TermId| {
-            destroyed.term < term && term_at_election.is_some_and(|newest| term <= newest)
+        let stint_at_election = next_election.and_then(|election| election.newest_stint);
+        let is_rewritten = |stint: StintId| {
+            destroyed.stint < stint && stint_at_election.is_some_and(|newest| stint <= newest)
         };
         led_again
             && log
                 .between(destroyed.start, destroyed.end)
-                .any(|held| is_rewritten(held.term))
+                .any(|held| is_rewritten(held.stint))
     } else {
         // The lost records are the replacements. Check that the new leader kept the originals.
         let kept_too_long = replicas.removals(destroyed).any(|removed| {
@@ -253,12 +253,12 @@ fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
             !tenure.begins_to_lead && tenure.step < loss.dropped_at && tenure.eligible_by.is_some()
         })
         .find(|election| {
-            let Some(newest_term) = election.newest_term else {
+            let Some(newest_stint) = election.newest_stint else {
                 return false;
             };
-            let had_term_begun = loss.span.term <= newest_term;
+            let had_stint_begun = loss.span.stint <= newest_stint;
             let lacked_them = loss.lacks_since(election.broker, election.step);
-            (had_term_begun && lacked_them) || deleted_late(loss, election)
+            (had_stint_begun && lacked_them) || deleted_late(loss, election)
         })?;
     wrong.eligible_by.map(Cause::Defect)
 }
@@ -386,7 +386,7 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
         .iter()
         .filter(|tenure| tenure.step > step)
         .find(|tenure| tenure.begins_to_lead && tenure.broker == broker);
-    let steps = step..led.map_or(Step::MAX, |tenure| tenure.step);
+    let steps = step..led.map_or(EventOrder::MAX, |tenure| tenure.step);
 
     election.eligible_by == Some(Defect::RemovedReplicaElected)
         && loss.leader() == Some(broker)

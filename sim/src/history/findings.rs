@@ -35,7 +35,7 @@ pub struct Findings {
     /// The result of each property that was checked.
     pub evaluations: Evaluations,
     /// The violations in order of time; one for each partition, property, cause and allowance.
-    pub violations: Vec<Violation>,
+    pub violations: Vec<PartitionViolation>,
     /// The losses in order of time. Their records add up to [`RecordCounts::lost`].
     pub losses: Vec<LostRecords>,
     /// The electable brokers that lacked a committed record, in order of time.
@@ -89,7 +89,7 @@ pub struct Findings {
 
 /// A property did not hold in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Violation {
+pub struct PartitionViolation {
     /// The guarantee or self-check that failed.
     pub property: Property,
     /// The likely cause; [`Cause::Unknown`] if nothing explains the violation.
@@ -106,7 +106,7 @@ pub struct Violation {
     pub records: u64,
 }
 
-impl Violation {
+impl PartitionViolation {
     /// Returns a violation that no setting allows and that affects no records.
     pub(super) fn new(
         property: Property,
@@ -114,7 +114,7 @@ impl Violation {
         at: SimTime,
         partition: PartitionIndex,
     ) -> Self {
-        Violation {
+        PartitionViolation {
             property,
             cause,
             allowed_by: None,
@@ -126,9 +126,9 @@ impl Violation {
     }
 }
 
-impl std::fmt::Display for Violation {
+impl std::fmt::Display for PartitionViolation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Violation {
+        let PartitionViolation {
             property,
             cause,
             at,
@@ -278,7 +278,7 @@ impl Findings {
     }
 
     /// Returns the first violation that shows a bug in isrlab.
-    pub fn self_check_failure(&self) -> Option<&Violation> {
+    pub fn self_check_failure(&self) -> Option<&PartitionViolation> {
         self.violations
             .iter()
             .find(|violation| violation.property.is_self_check())
@@ -294,8 +294,8 @@ impl Findings {
     }
 
     /// Returns a broker that had the lost records of a violation, and the last known leader that was elected instead.
-    pub fn passed_over(&self, violation: &Violation) -> Option<(i32, i32)> {
-        if violation.property != Property::AcknowledgedIsKept {
+    pub fn passed_over(&self, violation: &PartitionViolation) -> Option<(i32, i32)> {
+        if violation.property != Property::CommittedIsKept {
             return None;
         }
         let mut losses = self
@@ -306,7 +306,10 @@ impl Findings {
     }
 
     /// Returns the broker and the record behind a violation of `candidates-complete`; `None` for other properties.
-    pub fn incomplete_candidate(&self, violation: &Violation) -> Option<&IncompleteCandidate> {
+    pub fn incomplete_candidate(
+        &self,
+        violation: &PartitionViolation,
+    ) -> Option<&IncompleteCandidate> {
         if violation.property != Property::CandidatesComplete {
             return None;
         }
@@ -320,7 +323,7 @@ impl Findings {
     }
 
     /// Returns the violations that no setting allows.
-    pub fn forbidden(&self) -> impl Iterator<Item = &Violation> {
+    pub fn forbidden(&self) -> impl Iterator<Item = &PartitionViolation> {
         self.violations
             .iter()
             .filter(|violation| violation.allowed_by.is_none())
@@ -343,7 +346,7 @@ impl Findings {
         let replacements =
             violations.flat_map(|(old, causes)| causes.into_iter().map(move |cause| (old, cause)));
         for (old, cause) in replacements {
-            if old.property == Property::AcknowledgedIsKept {
+            if old.property == Property::CommittedIsKept {
                 for loss in &mut self.losses {
                     let is_of_violation = loss.partition == old.partition
                         && loss.cause == old.cause
@@ -353,7 +356,7 @@ impl Findings {
                     }
                 }
             }
-            self.add(Violation { cause, ..old });
+            self.add(PartitionViolation { cause, ..old });
         }
     }
 
@@ -367,7 +370,9 @@ impl Findings {
         partition: PartitionIndex,
     ) {
         match evaluation {
-            Evaluation::Violated(cause) => self.add(Violation::new(property, cause, at, partition)),
+            Evaluation::Violated(cause) => {
+                self.add(PartitionViolation::new(property, cause, at, partition))
+            }
             _ => {
                 self.evaluations.record(property, evaluation);
             }
@@ -391,7 +396,7 @@ impl Findings {
             _ => Recovery::Violated,
         });
         for &partition in unrecovered {
-            self.add(Violation::new(
+            self.add(PartitionViolation::new(
                 Property::Recovers,
                 Cause::Unknown,
                 end,
@@ -409,11 +414,11 @@ impl Findings {
 
     /// Adds a violation, or its records to an equal one of the same partition.
     #[cold]
-    pub(super) fn add(&mut self, violation: Violation) {
+    pub(super) fn add(&mut self, violation: PartitionViolation) {
         self.evaluations
             .record(violation.property, Evaluation::Violated(violation.cause));
 
-        let key = |violation: &Violation| {
+        let key = |violation: &PartitionViolation| {
             (
                 violation.partition,
                 violation.broker,

@@ -1,7 +1,7 @@
 //! Counts the unhealthy partitions over time, for simulated and real clusters. It judges nothing.
 
 use crate::engine::{SimDuration, SimTime};
-use crate::event::Status;
+use crate::event::PartitionStatus;
 
 /// Numbers of partitions at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,10 +83,10 @@ impl Health {
     }
 
     /// Counts the change of one partition from `old` to `status`.
-    pub(super) fn update(&mut self, at: SimTime, old: Status, status: Status) {
+    pub(super) fn update(&mut self, at: SimTime, old: PartitionStatus, status: PartitionStatus) {
         self.advance(at);
 
-        let update = |count: &mut u32, is_counted: fn(Status) -> bool| {
+        let update = |count: &mut u32, is_counted: fn(PartitionStatus) -> bool| {
             if is_counted(status) {
                 *count += 1;
             }
@@ -104,7 +104,7 @@ impl Health {
         update(&mut self.counts.offline, |status| status.is_offline);
 
         // The last member of an ISR can stay in it while its broker is down.
-        let is_out_of_sync = |status: Status| status.is_out_of_sync() || status.is_offline;
+        let is_out_of_sync = |status: PartitionStatus| status.is_out_of_sync() || status.is_offline;
         let continues_period =
             self.out_of_sync > 0 || (self.out_of_sync_periods > 0 && self.synced_at == at);
         if is_out_of_sync(status) && !continues_period {

@@ -3,7 +3,7 @@
 //! [`allowance`] decides the verdict. It knows no bug of Kafka: [`super::diagnosis`] looks for those.
 //!
 //! A [`Loss`] selects the events that concern some lost records. A [`Tenure`] is an election, or the moment at which
-//! the elected broker begins to lead. A *removal* takes records from one log. A [`Step`] numbers both in their order.
+//! the elected broker begins to lead. A *removal* takes records from one log. An [`EventOrder`] numbers both in their order.
 //!
 //! For example, only the leader, broker 1, has the records. It loses its disk in step 3. Broker 2 is elected in step 4,
 //! and leads in step 5. So broker 1 *held* the records until step 3.
@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::replicas::{Removed, Replicas, Step, Tenure};
+use super::replicas::{EventOrder, Removed, Replicas, Tenure};
 use crate::engine::SimTime;
 use crate::event::{Allowance, Removal, Span};
 use isrlab_protocol::Acks;
@@ -43,10 +43,10 @@ pub(super) struct Loss<'a> {
     pub acks: Acks,
     /// The elections after the last leader that had the records, until a broker led without them.
     pub elections: &'a [Tenure],
-    /// The step at which a broker began to lead without the records; `Step::MAX` if none did.
-    pub dropped_at: Step,
-    /// The last step at which each broker had the records; `Step::MAX` if it still has them.
-    held: BTreeMap<i32, Step>,
+    /// The step at which a broker began to lead without the records; `EventOrder::MAX` if none did.
+    pub dropped_at: EventOrder,
+    /// The last step at which each broker had the records; `EventOrder::MAX` if it still has them.
+    held: BTreeMap<i32, EventOrder>,
 }
 
 impl<'a> Loss<'a> {
@@ -61,13 +61,17 @@ impl<'a> Loss<'a> {
                 .removals(span)
                 .map(|removed| (removed.broker, removed.step)),
         );
-        held.extend(replicas.holders(span).map(|broker| (broker, Step::MAX)));
+        held.extend(
+            replicas
+                .holders(span)
+                .map(|broker| (broker, EventOrder::MAX)),
+        );
         let mut loss = Loss {
             replicas,
             span,
             acks,
             elections: &[],
-            dropped_at: Step::MAX,
+            dropped_at: EventOrder::MAX,
             held,
         };
 
@@ -95,8 +99,8 @@ impl<'a> Loss<'a> {
         let mut end = tenures.len();
         for (index, tenure) in tenures.iter().enumerate().rev() {
             let predates_records = tenure
-                .newest_term
-                .is_none_or(|newest| newest < self.span.term);
+                .newest_stint
+                .is_none_or(|newest| newest < self.span.stint);
             if predates_records || (tenure.has_role && had_records(tenure)) {
                 break;
             }
@@ -129,7 +133,7 @@ impl<'a> Loss<'a> {
         let is_repetition =
             |tenure: &&Tenure| tenure.broker == election.broker && !tenure.begins_to_lead;
         let next = later.iter().find(|tenure| !is_repetition(tenure));
-        let until_next = election.step..next.map_or(Step::MAX, |tenure| tenure.step);
+        let until_next = election.step..next.map_or(EventOrder::MAX, |tenure| tenure.step);
         if !until_next.contains(&removed.step) {
             return false;
         }
@@ -150,22 +154,22 @@ impl<'a> Loss<'a> {
     }
 
     /// Returns the last step at which a broker had the records; `None` if it never had them.
-    pub(super) fn held_until(&self, broker: i32) -> Option<Step> {
+    pub(super) fn held_until(&self, broker: i32) -> Option<EventOrder> {
         self.held.get(&broker).copied()
     }
 
     /// Whether a broker had the records at some time after `step`.
-    fn held_after(&self, broker: i32, step: Step) -> bool {
+    fn held_after(&self, broker: i32, step: EventOrder) -> bool {
         self.held_until(broker).is_some_and(|last| last > step)
     }
 
     /// Whether a broker never had the records, or lost them for good before `step`.
-    pub(super) fn lacks_since(&self, broker: i32, step: Step) -> bool {
+    pub(super) fn lacks_since(&self, broker: i32, step: EventOrder) -> bool {
         self.held_until(broker).is_none_or(|last| last < step)
     }
 
     /// Whether any broker had the records after `step`.
-    pub(super) fn survived(&self, step: Step) -> bool {
+    pub(super) fn survived(&self, step: EventOrder) -> bool {
         self.held.values().any(|&until| until > step)
     }
 

@@ -1,6 +1,6 @@
 //! The records of a source partition that a mirror has copied to its target.
 //!
-//! A span is a range of offsets within one term; see [`isrlab_protocol::log`]. A stream numbers the
+//! A span is a range of offsets within one stint; see [`isrlab_protocol::log`]. A stream numbers the
 //! records of a producer from 0.
 //!
 //! The *origin* of a record in the mirror's stream is its place in the source. For example, a mirror forwards offsets

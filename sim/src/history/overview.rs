@@ -19,9 +19,9 @@ pub struct Overview {
     /// The length of an interval: 1, 2 or 5 times a power of ten nanoseconds. The last interval can
     /// be shorter.
     pub interval: SimDuration,
-    intervals: Vec<Interval>,
+    intervals: Vec<IntervalTotals>,
     /// When the load ended, and the totals since then.
-    settling: Option<(SimTime, Interval)>,
+    settling: Option<(SimTime, IntervalTotals)>,
     /// When the run ended.
     pub(super) end: SimTime,
     /// The index of the interval of the latest event.
@@ -32,7 +32,7 @@ pub struct Overview {
 
 /// The totals of all clients in one interval, and the peak counts of unhealthy partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Interval {
+pub struct IntervalTotals {
     /// Records that applications and mirrors passed to producers.
     pub offered: u64,
     /// Records for which producers reported success.
@@ -61,7 +61,7 @@ pub struct Interval {
     pub unavailable: u32,
 }
 
-impl Interval {
+impl IntervalTotals {
     /// Returns the mean wait of the records that were offered in this interval; `None` if there are none.
     pub fn wait_mean(&self) -> Option<SimDuration> {
         let nanos = self.wait_sum.checked_div(self.waits.into())?;
@@ -79,7 +79,7 @@ impl Overview {
             SimDuration::from_nanos(length.expect("the longest run has 300 intervals of 10^17 ns"));
 
         let count = duration.as_nanos().div_ceil(interval.as_nanos()).max(1) as usize;
-        let intervals = vec![Interval::default(); count];
+        let intervals = vec![IntervalTotals::default(); count];
         Overview {
             interval,
             intervals,
@@ -89,7 +89,7 @@ impl Overview {
     }
 
     /// Returns each interval with its times in nanoseconds: at most 300, from time 0 to the end of the load.
-    pub fn iter(&self) -> impl Iterator<Item = (std::ops::Range<u64>, Interval)> + '_ {
+    pub fn iter(&self) -> impl Iterator<Item = (std::ops::Range<u64>, IntervalTotals)> + '_ {
         let end_of_load = self.settling.map_or(self.end, |(since, _)| since);
         let end = end_of_load.as_nanos();
         let length = self.interval.as_nanos();
@@ -101,7 +101,7 @@ impl Overview {
     }
 
     /// Returns the time in which the run settled, in nanoseconds, and its totals; `None` if it needed no time.
-    pub fn settling(&self) -> Option<(std::ops::Range<u64>, Interval)> {
+    pub fn settling(&self) -> Option<(std::ops::Range<u64>, IntervalTotals)> {
         let (since, totals) = self.settling?;
         (since < self.end).then(|| (since.as_nanos()..self.end.as_nanos(), totals))
     }
@@ -109,9 +109,9 @@ impl Overview {
     /// Begins the interval in which the run settles.
     pub(super) fn end_load(&mut self, at: SimTime, partitions: PartitionCounts) {
         self.advance(at, partitions);
-        let totals = Interval {
+        let totals = IntervalTotals {
             partitions,
-            ..Interval::default()
+            ..IntervalTotals::default()
         };
         self.settling = Some((at, totals));
     }
@@ -128,7 +128,7 @@ impl Overview {
 
     /// Returns the interval of the latest event.
     #[inline]
-    pub(super) fn current(&mut self) -> &mut Interval {
+    pub(super) fn current(&mut self) -> &mut IntervalTotals {
         match &mut self.settling {
             Some((_, totals)) => totals,
             None => &mut self.intervals[self.current],
@@ -137,7 +137,7 @@ impl Overview {
 
     /// Returns the interval of an earlier time.
     #[inline]
-    pub(super) fn at(&mut self, at: SimTime) -> &mut Interval {
+    pub(super) fn at(&mut self, at: SimTime) -> &mut IntervalTotals {
         if self.settling.as_ref().is_some_and(|(since, _)| at > *since) {
             return self.current();
         }

@@ -9,7 +9,7 @@ use isrlab_protocol::Offset;
 /// A set of records that were read, and the reader's position.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reader {
-    /// The records, in ascending order of term and offset. No two spans are adjacent.
+    /// The records, in ascending order of stint and offset. No two spans are adjacent.
     spans: Vec<Span>,
     /// The offset of the first record that was read.
     pub start: Offset,
@@ -28,8 +28,8 @@ impl Reader {
 
         let first = self
             .spans
-            .partition_point(|existing| (existing.term, existing.end) < (span.term, span.start));
-        let touches = |existing: &&Span| existing.term == span.term && existing.start <= span.end;
+            .partition_point(|existing| (existing.stint, existing.end) < (span.stint, span.start));
+        let touches = |existing: &&Span| existing.stint == span.stint && existing.start <= span.end;
         let mut merged = span;
         let mut read_again = 0;
         let mut touched = 0;

@@ -22,7 +22,7 @@ use super::reader::Reader;
 use super::replicas::Replicas;
 use super::stream::{AppendAnomalies, Copies, Outcome, StreamHistory};
 use super::waits::{Batching, Fate, Records};
-use super::{HistoryChecker, PartitionInfo, ProducerInfo, Violation};
+use super::{HistoryChecker, PartitionInfo, PartitionViolation, ProducerInfo};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Batch, Cause, Evaluation, PartitionIndex, RecordEvent, Replica, Span, Stream};
 use isrlab_protocol::properties::Property;
@@ -661,9 +661,9 @@ impl HistoryChecker {
                 Some(defect) if !is_leader_wrong => Cause::Defect(defect),
                 _ => Cause::Unknown,
             };
-            self.findings.add(Violation {
+            self.findings.add(PartitionViolation {
                 records,
-                ..Violation::new(property, cause, self.now, partition)
+                ..PartitionViolation::new(property, cause, self.now, partition)
             });
         }
     }

@@ -13,7 +13,7 @@ use std::ops::Range;
 use super::commits::Uncommitted;
 use super::outage::{Outage, Timeline};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Cause, Evaluation, PartitionIndex, Status};
+use crate::event::{Cause, Evaluation, PartitionIndex, PartitionStatus};
 
 /// A follower that has caught up counts as refused if it is outside the ISR this much later.
 /// The delay leaves time for the leader's proposal to reach the controller.
@@ -122,7 +122,7 @@ impl Window {
 /// The status of one partition, and the times that show whether it makes progress.
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionHealth {
-    status: Status,
+    status: PartitionStatus,
     changed_at: SimTime,
     /// When the partition last had too few members or no leader.
     writable_since: SimTime,
@@ -202,7 +202,7 @@ impl PartitionHealth {
     }
 }
 
-fn can_commit(status: Status) -> bool {
+fn can_commit(status: PartitionStatus) -> bool {
     !(status.is_offline || status.is_leaderless || status.is_under_min_isr)
 }
 
@@ -254,7 +254,12 @@ impl RecoveryCheck {
     }
 
     /// Stores a partition's new status, and begins or ends its periods of trouble.
-    pub(crate) fn set_status(&mut self, at: SimTime, partition: PartitionIndex, status: Status) {
+    pub(crate) fn set_status(
+        &mut self,
+        at: SimTime,
+        partition: PartitionIndex,
+        status: PartitionStatus,
+    ) {
         let health = &mut self.partitions[partition];
         let old = std::mem::replace(&mut health.status, status);
         if !can_commit(old) {
@@ -332,7 +337,7 @@ impl RecoveryCheck {
         self.partitions[partition].at_capacity = at;
     }
 
-    pub(crate) fn status(&self, partition: PartitionIndex) -> Status {
+    pub(crate) fn status(&self, partition: PartitionIndex) -> PartitionStatus {
         self.partitions[partition].status
     }
 
@@ -524,9 +529,9 @@ mod tests {
     fn each_partition_has_its_own_verdict() {
         let mut check = RecoveryCheck::new(4);
         check.fault_started(SimTime::ZERO);
-        let under_replicated = Status {
+        let under_replicated = PartitionStatus {
             missing_replicas: 1,
-            ..Status::default()
+            ..PartitionStatus::default()
         };
         for partition in [0, 1, 2].map(PartitionIndex) {
             check.set_status(SimTime::ZERO, partition, under_replicated);
@@ -571,10 +576,10 @@ mod tests {
             (90, 0, true),
             (91, 0, false),
         ] {
-            let status = Status {
+            let status = PartitionStatus {
                 missing_replicas,
                 is_leaderless,
-                ..Status::default()
+                ..PartitionStatus::default()
             };
             check.set_status(SimTime::from_secs(at_s), PartitionIndex(0), status);
         }

@@ -37,7 +37,7 @@ pub(super) struct Copies {
     is_uncertain: bool,
     /// How often the producer has given the batch new sequence numbers. Each time explains one more copy in a log.
     renumberings: u16,
-    /// The term and offsets of each append of the batch, oldest first.
+    /// The stint and offsets of each append of the batch, oldest first.
     pub spans: SmallVec<[Span; 1]>,
 }
 

@@ -15,7 +15,7 @@
 use super::{Monitor, Reporter, View};
 use crate::engine::SimTime;
 use crate::event::{
-    BrokerChange, BrokerChangeKind, Change, Evidence, Status, Unavailability, Unavailable,
+    BrokerChange, BrokerChangeKind, Change, Evidence, PartitionStatus, Unavailability, Unavailable,
 };
 use crate::spec::Impairment;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -384,7 +384,7 @@ impl Monitor {
         let profile = &out.config.profile;
         let outside_isr = record.replicas.without(record.isr);
 
-        let status = Status {
+        let status = PartitionStatus {
             reassignment_backlog: is_reassigning.then_some(outside_isr.len() as u8),
             replication_factor: record.replication_factor as u8,
             missing_replicas,

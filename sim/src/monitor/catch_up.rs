@@ -104,7 +104,7 @@ impl Monitor {
                 replicas += 1;
                 if !missing.is_empty() {
                     // Without a size limit all records fit, so this gives their total size.
-                    let (_, missing_bytes) = records.fit(leader.term(), missing, u64::MAX);
+                    let (_, missing_bytes) = records.fit(leader.stint(), missing, u64::MAX);
                     bytes = bytes.saturating_add(missing_bytes);
                 }
             }

@@ -1,6 +1,6 @@
 //! Checks the invariants that users write in a scenario.
 //!
-//! An [`Invariant`] has a condition over quantities, such as the size of the ISR. It applies only while its premise is
+//! An [`InvariantSpec`] has a condition over quantities, such as the size of the ISR. It applies only while its premise is
 //! true. With `within`, the condition may be false for up to that duration.
 //!
 //! A partition is evaluated on two kinds of [`Occasion`]: after an event that can change its quantities, and when the
@@ -25,7 +25,7 @@ use crate::event::BrokerChangeKind;
 use crate::history::{Outages, Timeline};
 use crate::interval::Interval;
 use crate::spec::ClusterSpec;
-use crate::spec::invariant::{Invariant, Observed, StateQuantity};
+use crate::spec::invariant::{InvariantSpec, InvariantVariable, StateQuantity};
 use crate::summary::{InvariantResult, InvariantViolation};
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::expression::{Expression, Quantity, Unit};
@@ -207,7 +207,7 @@ struct Reading<'a> {
 
 impl Reading<'_> {
     #[inline]
-    fn truth(&self, invariant: &Invariant) -> Truth {
+    fn truth(&self, invariant: &InvariantSpec) -> Truth {
         let premise = invariant
             .premise
             .as_ref()
@@ -222,13 +222,13 @@ impl Reading<'_> {
         }
     }
 
-    fn bounds(&self, expression: &Expression<Observed>) -> Interval {
+    fn bounds(&self, expression: &Expression<InvariantVariable>) -> Interval {
         Interval::of(expression, &|quantity| self.value(quantity))
     }
 
     /// Returns the range of a quantity's values from `now` until `span_ms` later.
     #[inline]
-    fn value(&self, quantity: Observed) -> Interval {
+    fn value(&self, quantity: InvariantVariable) -> Interval {
         use StateQuantity::*;
         let Reading {
             view,
@@ -238,8 +238,10 @@ impl Reading<'_> {
             ..
         } = *self;
         let quantity = match quantity {
-            Observed::State(quantity) => quantity,
-            Observed::Fault(index) => return Interval::exactly(self.faults[index].is_active()),
+            InvariantVariable::State(quantity) => quantity,
+            InvariantVariable::Fault(index) => {
+                return Interval::exactly(self.faults[index].is_active());
+            }
         };
 
         let leader = self.leader.map(|(_, replica)| replica.state());
@@ -304,7 +306,7 @@ impl Reading<'_> {
     }
 
     /// Returns the truth of the invariant now, and a time of at most `span_ms` for which that truth stays the same.
-    fn forecast(&self, invariant: &Invariant, mut span_ms: i64) -> Forecast {
+    fn forecast(&self, invariant: &InvariantSpec, mut span_ms: i64) -> Forecast {
         let truth_over = |span_ms, idle_fetches| {
             let reading = Reading {
                 span_ms,
@@ -354,7 +356,7 @@ impl Reading<'_> {
     }
 
     /// Returns a time up to `span_ms` in which no comparison of the invariant changes its result.
-    fn steady_span(&self, invariant: &Invariant, mut span_ms: i64) -> i64 {
+    fn steady_span(&self, invariant: &InvariantSpec, mut span_ms: i64) -> i64 {
         let conditions = invariant.expressions().flat_map(Expression::parts);
         for part in conditions.filter(|part| part.unit() == Some(Unit::Condition)) {
             while (Reading { span_ms, ..*self }).bounds(part) != self.bounds(part) {
@@ -365,11 +367,14 @@ impl Reading<'_> {
     }
 
     /// Lists the quantities that the invariant reads, and the state of the partition.
-    fn describe(&self, invariant: &Invariant) -> String {
+    fn describe(&self, invariant: &InvariantSpec) -> String {
         use StateQuantity::*;
         let mut values = Vec::new();
         for quantity in quantities(invariant).chain([Leader, HighWatermark, Leo]) {
-            let value = match (self.value(Observed::State(quantity)), quantity.unit()) {
+            let value = match (
+                self.value(InvariantVariable::State(quantity)),
+                quantity.unit(),
+            ) {
                 (Interval(low, high), _) if low < high => "unknown".to_owned(),
                 (Interval(id, _), _) if quantity == Leader && id == i128::from(NO_LEADER) => {
                     "none".to_owned()
@@ -410,12 +415,12 @@ fn joined(values: impl Iterator<Item = impl fmt::Display>) -> String {
 }
 
 /// Returns the quantities that an invariant reads, without the named faults.
-fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
+fn quantities(invariant: &InvariantSpec) -> impl Iterator<Item = StateQuantity> {
     invariant
         .quantities()
         .filter_map(|quantity| match quantity {
-            Observed::State(quantity) => Some(quantity),
-            Observed::Fault(_) => None,
+            InvariantVariable::State(quantity) => Some(quantity),
+            InvariantVariable::Fault(_) => None,
         })
 }
 
@@ -435,7 +440,7 @@ type OpenPeriods = [Option<Failure>; REPLICAS_MAX];
 enum Role {
     /// Checks the invariant as the user wrote it.
     Own,
-    /// Checks [`Invariant::worst_case`], which assumes that the cluster behaves as badly as possible. If even that
+    /// Checks [`InvariantSpec::worst_case`], which assumes that the cluster behaves as badly as possible. If even that
     /// version holds, the scenario could not have violated the user's invariant, and so did not test it.
     WorstCase(usize),
     /// Checks the invariant with additional outages: periods in which a partition could not commit, but no record was
@@ -446,7 +451,7 @@ enum Role {
 /// One invariant and its results so far.
 #[derive(Clone, Debug)]
 struct Check {
-    invariant: Invariant,
+    invariant: InvariantSpec,
     /// The [`group`]s of the quantities that the invariant reads.
     groups: u8,
     /// Whether the invariant reads a quantity of a follower, and so is evaluated for each follower.
@@ -466,7 +471,7 @@ struct Check {
 }
 
 impl Check {
-    fn new(invariant: &Invariant, role: Role, partitions: usize) -> Self {
+    fn new(invariant: &InvariantSpec, role: Role, partitions: usize) -> Self {
         use StateQuantity::{SinceCaughtUp, Time};
         Check {
             groups: quantities(invariant).fold(0, |all, quantity| all | group::of(quantity)),

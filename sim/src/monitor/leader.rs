@@ -8,7 +8,8 @@ use super::partition::lag_ms;
 use super::removal::Progress;
 use super::{Monitor, Reporter};
 use crate::event::{
-    self, Change, Event, Evidence, IsrAuthor, LocalRoleChange, Step, StepKind, Unavailability,
+    self, Change, Event, Evidence, IsrAuthor, LocalRoleChange, ObservedStep, StepKind,
+    Unavailability,
 };
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -196,7 +197,7 @@ impl Monitor {
             _ => return,
         };
 
-        out.emit(Event::Step(Step {
+        out.emit(Event::Step(ObservedStep {
             clock_ms: clock_ms(now),
             kind,
             leader,

@@ -302,7 +302,7 @@ impl Monitor {
                 let state = view.replica(partition, slot);
                 for span in view
                     .history
-                    .spans(state.term(), 0..state.log().log_end_offset)
+                    .spans(state.stint(), 0..state.log().log_end_offset)
                 {
                     out.emit(RecordEvent::Replicated { replica, span });
                 }
@@ -718,7 +718,7 @@ impl Monitor {
                 let replica = view.replica(partition, slot);
                 let last = view
                     .history
-                    .spans(replica.term(), 0..replica.log().log_end_offset)
+                    .spans(replica.stint(), 0..replica.log().log_end_offset)
                     .last();
                 out.emit(Evidence::FinalLog {
                     replica: self.id_of(view.config, partition, slot),

@@ -15,7 +15,7 @@ use super::{FIRST_LEADER, Monitor, Reporter, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
     Allowance, Candidates, Change, Event, Evidence, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
-    IsrChangeReplica, LeaderChange, Observer, ReplicaSample, Sample, Status,
+    IsrChangeReplica, LeaderChange, Observer, PartitionStatus, ReplicaSample, Sample,
 };
 use crate::summary::HwPause;
 use isrlab_protocol::controller::PartitionIndex;
@@ -95,7 +95,7 @@ pub(super) struct PartitionRecord {
     pub needs_comparison: bool,
 
     /// The last status that was reported to the history.
-    pub status: Status,
+    pub status: PartitionStatus,
     /// The last candidates that were reported to the history.
     candidates: Candidates,
     pub slow_leader: Option<SlowLeader>,

@@ -36,16 +36,16 @@ impl Monitor {
 
         let record = &mut self.partitions[id.partition];
         record.begin_stall(replica.slot(), out.now);
-        let term = replica.term();
+        let stint = replica.stint();
         let end = replica.log().log_end_offset;
         record.progress.on_append(replica.slot(), out.now);
-        self.retries.on_append(batch, term, end - 1);
+        self.retries.on_append(batch, stint, end - 1);
         self.judge_retry(batch, Reaction::Appended, out);
 
         let start = end - records;
         let appended = RecordEvent::Appended {
             replica: id,
-            span: Span { term, start, end },
+            span: Span { stint, start, end },
             batch: records_of(batch),
         };
         self.publish(appended, out);
@@ -144,8 +144,8 @@ impl Monitor {
     ) {
         let start = replica.log_start_offset();
         let end = replica.log().log_end_offset;
-        self.retries.on_retry(batch, |term, offset| {
-            offset >= start && history.contains(replica.term(), end, term, offset)
+        self.retries.on_retry(batch, |stint, offset| {
+            offset >= start && history.contains(replica.stint(), end, stint, offset)
         });
         self.judge_retry(batch, Reaction::Received, out);
     }
@@ -162,12 +162,7 @@ impl Monitor {
         let state = leader.state();
         let is_capped = leader.settings(out.config).min_isr_capped_by_replicas;
         let holds = is_capped && awaited_members(leader) >= state.replicas().len();
-        self.record(
-            leader.partition(),
-            Property::AcknowledgedIsCommitted,
-            holds,
-            out,
-        );
+        self.record(leader.partition(), Property::AckedByIsr, holds, out);
     }
 
     /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.

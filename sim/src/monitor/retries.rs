@@ -7,7 +7,7 @@ use crate::spec::ClusterSpec;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::node::ProduceBatch;
 use isrlab_protocol::properties::{Property, Subject};
-use isrlab_protocol::{Offset, TermId};
+use isrlab_protocol::{Offset, StintId};
 
 /// The number of a producer's batches that a leader remembers (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const BATCHES_KEPT: usize = 5;
@@ -16,8 +16,8 @@ const BATCHES_KEPT: usize = 5;
 #[derive(Clone, Copy, Debug, Default)]
 struct Append {
     sequence: u32,
-    /// The term and the offset of its last record.
-    term: TermId,
+    /// The stint and the offset of its last record.
+    stint: StintId,
     offset: Offset,
 }
 
@@ -90,9 +90,9 @@ impl Retries {
         producer.partitions.get_mut(index as usize)
     }
 
-    /// Records an append whose last record has this term and offset.
+    /// Records an append whose last record has this stint and offset.
     #[inline]
-    pub(crate) fn on_append(&mut self, batch: &ProduceBatch, term: TermId, offset: Offset) {
+    pub(crate) fn on_append(&mut self, batch: &ProduceBatch, stint: StintId, offset: Offset) {
         if let Some(sequence) = batch.sequence
             && let Some(latest) = self.latest(batch)
         {
@@ -101,7 +101,7 @@ impl Retries {
             }
             latest.appends[latest.count % BATCHES_KEPT] = Append {
                 sequence,
-                term,
+                stint,
                 offset,
             };
             latest.count += 1;
@@ -112,11 +112,11 @@ impl Retries {
     pub(crate) fn on_retry(
         &mut self,
         batch: &ProduceBatch,
-        is_in_log: impl Fn(TermId, Offset) -> bool,
+        is_in_log: impl Fn(StintId, Offset) -> bool,
     ) {
         let is_stored = self.latest(batch).is_some_and(|latest| {
             latest.appends.iter().take(latest.count).any(|append| {
-                Some(append.sequence) == batch.sequence && is_in_log(append.term, append.offset)
+                Some(append.sequence) == batch.sequence && is_in_log(append.stint, append.offset)
             })
         });
         self.duplicate = is_stored.then(|| attempt(batch));
@@ -158,7 +158,7 @@ mod tests {
             }],
             duplicate: None,
         };
-        (0..7).for_each(|number| retries.on_append(&batch(number), TermId::EMPTY, number.into()));
+        (0..7).for_each(|number| retries.on_append(&batch(number), StintId::EMPTY, number.into()));
         (0..8)
             .filter(|&number| {
                 retries.on_retry(&batch(number), |_, offset| offset < end);

@@ -79,7 +79,10 @@ impl Monitor {
         let leader_end = leader.log().log_end_offset;
         // A former leader deletes its log when a reassignment removes it.
         let is_longer = end > leader_end && record.replicas.contains(record.latest);
-        match view.history.difference(replica.term(), leader.term(), end) {
+        match view
+            .history
+            .difference(replica.stint(), leader.stint(), end)
+        {
             Some(offsets) => Some((offsets.start, if is_longer { end } else { offsets.end })),
             None => is_longer.then_some((leader_end, end)),
         }
@@ -103,7 +106,7 @@ impl Monitor {
                 .log()
                 .log_end_offset
                 .min(leader.log().log_end_offset);
-            let difference = history.difference(replica.term(), leader.term(), end);
+            let difference = history.difference(replica.stint(), leader.stint(), end);
             let differs_at = difference.map(|offsets| offsets.start);
 
             let is_new = record.differs_at[slot] != differs_at;
@@ -116,8 +119,8 @@ impl Monitor {
                     broker: self.ids[host.broker],
                     leader: self.ids[leader_host.broker],
                     offset,
-                    epoch: epoch_in(replica.term()),
-                    epoch_on_leader: epoch_in(leader.term()),
+                    epoch: epoch_in(replica.stint()),
+                    epoch_on_leader: epoch_in(leader.stint()),
                 });
             }
         }

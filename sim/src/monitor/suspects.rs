@@ -131,7 +131,7 @@ impl Monitor {
             out.emit(Evidence::AssumedReplicated {
                 replica: self.id_of(out.config, leader.partition(), slot),
                 span: Span {
-                    term: leader.term(),
+                    stint: leader.stint(),
                     start: offsets.start,
                     end: offsets.end,
                 },

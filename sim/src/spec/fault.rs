@@ -1,6 +1,6 @@
 //! Faults and the actions of operators: when they happen, and what they do.
 //!
-//! A [`FaultSpec`] has a [`Schedule`] and an [`Effect`]. Most other types here are parts of an effect.
+//! A [`FaultSpec`] has a [`FaultSchedule`] and a [`FaultEffect`]. Most other types here are parts of an effect.
 //!
 //! - An *occurrence* is one start of a fault. A repeating fault has several.
 //! - An *operation* is a fault with several steps, such as a rolling restart.
@@ -20,9 +20,9 @@ pub struct FaultSpec {
     /// The fault's unique name in reports.
     pub name: String,
     /// When its occurrences start.
-    pub schedule: Schedule,
+    pub schedule: FaultSchedule,
     /// What each occurrence does.
-    pub effect: Effect,
+    pub effect: FaultEffect,
 }
 
 impl FaultSpec {
@@ -36,7 +36,8 @@ impl FaultSpec {
     /// Whether `every` applies. An operation, or a fault that waits for an event or a message,
     /// happens at most once.
     pub fn can_repeat(&self) -> bool {
-        let waits = self.schedule.after.is_some() || matches!(self.effect, Effect::Hold { .. });
+        let waits =
+            self.schedule.after.is_some() || matches!(self.effect, FaultEffect::Hold { .. });
         !waits && !self.effect.is_operation()
     }
 
@@ -48,7 +49,7 @@ impl FaultSpec {
 
 /// The start times of a fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Schedule {
+pub struct FaultSchedule {
     /// When it first happens.
     pub at: SimTime,
     /// Each occurrence starts after a random delay of up to this length.
@@ -61,19 +62,19 @@ pub struct Schedule {
     pub after: Option<Trigger>,
 }
 
-impl Schedule {
+impl FaultSchedule {
     /// One occurrence, exactly at this time.
     pub fn once(at: SimTime) -> Self {
-        Schedule {
+        FaultSchedule {
             at,
-            ..Schedule::default()
+            ..FaultSchedule::default()
         }
     }
 }
 
 /// What a fault does. A variant holds its target, then what happens to it, and then for how long.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Effect {
+pub enum FaultEffect {
     /// Affects these brokers at the same time.
     Brokers(Target, BrokerFault),
     /// An operator restarts these brokers, one after another.
@@ -100,7 +101,7 @@ pub enum Effect {
     /// No controller is active.
     Controller(FailoverCause, SimDuration),
     /// An operator sends a request to the controller.
-    Admin(Command),
+    Admin(OperatorCommand),
     /// The leader or the replicas of a partition take one step.
     Partition(PartitionRef, PartitionAction),
     /// Stops all tasks of a mirror.
@@ -123,7 +124,7 @@ pub enum Effect {
     },
 }
 
-impl Effect {
+impl FaultEffect {
     /// Returns how long it lasts, or how long a process stays down; zero if it has no such time.
     pub fn length(&self) -> SimDuration {
         use BrokerFault::*;
@@ -181,7 +182,7 @@ impl Effect {
                 ..
             } => Some(target.clone()),
             Self::Hold { broker, .. } => broker.map(Target::One),
-            &Self::Admin(Command::PreferLeader(_, id)) => Some(id.into()),
+            &Self::Admin(OperatorCommand::PreferLeader(_, id)) => Some(id.into()),
             Self::Links { .. }
             | Self::Controller(..)
             | Self::Admin(_)
@@ -198,7 +199,7 @@ impl Effect {
 
     /// Calls `visit` with each partition that the effect names.
     pub(crate) fn visit_partitions(&self, mut visit: impl FnMut(PartitionRef)) {
-        use Command::*;
+        use OperatorCommand::*;
         if let Some(Target::One(BrokerRef::LeaderOf { topic, partition })) = self.target() {
             visit((topic, partition));
         }
@@ -225,7 +226,7 @@ impl Effect {
     /// Returns the partitions that it moves.
     pub fn reassignment(&self) -> Option<&Reassignment> {
         match self {
-            Self::Admin(Command::Reassign(moves)) => Some(moves),
+            Self::Admin(OperatorCommand::Reassign(moves)) => Some(moves),
             _ => None,
         }
     }
@@ -423,7 +424,7 @@ impl Impairment {
 
 /// A request of an operator to the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Command {
+pub enum OperatorCommand {
     /// Makes the broker with this id the leader and preferred replica, if it is in the ISR.
     PreferLeader(PartitionRef, i32),
     /// Requests an election in each of these partitions, as `kafka-leader-election` does.
@@ -596,7 +597,7 @@ pub enum BrokerRef {
         /// The number within that topic.
         partition: usize,
     },
-    /// The subject of the event in [`Schedule::after`].
+    /// The subject of the event in [`FaultSchedule::after`].
     Subject,
     /// One of the brokers that are running when an occurrence starts. Each fault has its own random stream for this.
     Random,

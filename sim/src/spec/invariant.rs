@@ -44,19 +44,20 @@ impl StateQuantity {
 
 /// A name in an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Observed {
+pub enum InvariantVariable {
     /// A quantity of the run, the partition or a follower.
     State(StateQuantity),
     /// `fault("NAME")`: whether the fault with this index is active.
     Fault(usize),
 }
 
-impl Observed {
+impl InvariantVariable {
     /// Whether the scenario sets its value, and not the cluster.
     fn is_scheduled(self) -> bool {
         matches!(
             self,
-            Observed::Fault(_) | Observed::State(StateQuantity::Time | StateQuantity::Faults)
+            InvariantVariable::Fault(_)
+                | InvariantVariable::State(StateQuantity::Time | StateQuantity::Faults)
         )
     }
 }
@@ -79,7 +80,7 @@ impl Goal {
 
 /// Replaces each statement about the cluster with the constant that moves `condition` towards `goal`.
 /// Statements that read only the time and the faults stay as they are.
-fn assume(condition: &Expression<Observed>, goal: Goal) -> Expression<Observed> {
+fn assume(condition: &Expression<InvariantVariable>, goal: Goal) -> Expression<InvariantVariable> {
     match condition {
         Expression::Not(inner) => Expression::Not(Box::new(assume(inner, goal.opposite()))),
         Expression::Binary(operator @ (Operator::And | Operator::Or), operands) => {
@@ -88,44 +89,44 @@ fn assume(condition: &Expression<Observed>, goal: Goal) -> Expression<Observed> 
                 Box::new(operands.each_ref().map(|operand| assume(operand, goal))),
             )
         }
-        _ if condition.quantities().all(Observed::is_scheduled) => condition.clone(),
+        _ if condition.quantities().all(InvariantVariable::is_scheduled) => condition.clone(),
         _ => Expression::Constant((goal == Goal::Holds).into(), Unit::Condition),
     }
 }
 
-impl Quantity for Observed {
+impl Quantity for InvariantVariable {
     fn unit(self) -> Unit {
         match self {
-            Observed::State(quantity) => quantity.unit(),
-            Observed::Fault(_) => Unit::Condition,
+            InvariantVariable::State(quantity) => quantity.unit(),
+            InvariantVariable::Fault(_) => Unit::Condition,
         }
     }
 }
 
 /// A condition that must hold for each partition while its premise holds. Times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Invariant {
+pub struct InvariantSpec {
     /// The invariant's name in the scenario and in reports.
     pub name: String,
     /// The invariant as the user wrote it, on one line.
     pub text: String,
     /// The situation in which the condition must hold; `None` for always.
-    pub premise: Option<Expression<Observed>>,
+    pub premise: Option<Expression<InvariantVariable>>,
     /// The statement to check. A result that depends on an unknown quantity is no violation.
-    pub condition: Expression<Observed>,
+    pub condition: Expression<InvariantVariable>,
     /// How long the premise may hold while the condition does not; `None` for not at all. It reads
     /// only `lag_time_max`.
-    pub within: Option<Expression<Observed>>,
+    pub within: Option<Expression<InvariantVariable>>,
 }
 
-impl Invariant {
+impl InvariantSpec {
     /// Returns the premise, if there is one, and then the condition.
-    pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression<Observed>> {
+    pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression<InvariantVariable>> {
         self.premise.iter().chain([&self.condition])
     }
 
     /// Returns what the premise and the condition read.
-    pub fn quantities(&self) -> impl Iterator<Item = Observed> {
+    pub fn quantities(&self) -> impl Iterator<Item = InvariantVariable> {
         self.expressions().flat_map(Expression::quantities)
     }
 
@@ -142,21 +143,21 @@ impl Invariant {
     /// Whether it reads `writable`.
     pub fn reads_outages(&self) -> bool {
         self.quantities()
-            .any(|quantity| quantity == Observed::State(StateQuantity::Writable))
+            .any(|quantity| quantity == InvariantVariable::State(StateQuantity::Writable))
     }
 
     /// Returns the invariant for a cluster that always behaves as badly as possible.
     /// Only times and faults then decide it.
     ///
     /// `None` unless it has `within`, and reads both the scenario's schedule and the cluster.
-    pub(crate) fn worst_case(&self) -> Option<Invariant> {
-        let reads_schedule = self.quantities().any(Observed::is_scheduled);
+    pub(crate) fn worst_case(&self) -> Option<InvariantSpec> {
+        let reads_schedule = self.quantities().any(InvariantVariable::is_scheduled);
         let reads_cluster = self.quantities().any(|quantity| !quantity.is_scheduled());
         if self.within.is_none() || !reads_schedule || !reads_cluster {
             return None;
         }
 
-        Some(Invariant {
+        Some(InvariantSpec {
             premise: self
                 .premise
                 .as_ref()
@@ -168,8 +169,9 @@ impl Invariant {
 
     /// Whether more time alone can violate it, in a cluster whose leaders and ISRs no longer change.
     pub(crate) fn needs_whole_duration(&self) -> bool {
-        let advances = |quantity: Observed| {
-            quantity == Observed::State(StateQuantity::Time) || quantity.unit() == Unit::Offset
+        let advances = |quantity: InvariantVariable| {
+            quantity == InvariantVariable::State(StateQuantity::Time)
+                || quantity.unit() == Unit::Offset
         };
         self.within.is_some() || self.quantities().any(advances)
     }
@@ -177,6 +179,6 @@ impl Invariant {
     /// Whether it reads `fault("NAME")`, and so needs the faults of its scenario.
     pub fn names_a_fault(&self) -> bool {
         self.quantities()
-            .any(|quantity| matches!(quantity, Observed::Fault(_)))
+            .any(|quantity| matches!(quantity, InvariantVariable::Fault(_)))
     }
 }

@@ -19,9 +19,9 @@ use serde::Serialize;
 
 pub use capacity::{ClientHost, MachineSpec, RackLink};
 pub use fault::{
-    BrokerFault, BrokerRef, Command, Device, Effect, FailoverCause, FaultSpec, FaultTrigger,
-    Impairment, LinkSet, ManualElection, MessageKind, MirrorStop, PartitionAction, Reassignment,
-    Restart, Schedule, Stop, Target, Trigger, Wait, WriteFault,
+    BrokerFault, BrokerRef, Device, FailoverCause, FaultEffect, FaultSchedule, FaultSpec,
+    FaultTrigger, Impairment, LinkSet, ManualElection, MessageKind, MirrorStop, OperatorCommand,
+    PartitionAction, Reassignment, Restart, Stop, Target, Trigger, Wait, WriteFault,
 };
 pub(crate) use lag::{Gaps, is_every_nth};
 pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};
@@ -32,7 +32,7 @@ pub use validate::SpecError;
 
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::spec::clock::{ClockSpec, TimestampUnit};
-use crate::spec::invariant::Invariant;
+use crate::spec::invariant::InvariantSpec;
 use isrlab_protocol::client::{ProducerSettings, Stickiness};
 use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
 use isrlab_protocol::profile::ClientProfile;
@@ -96,7 +96,7 @@ pub struct ClusterSpec {
     /// Whether the run also evaluates the model checker's properties, each time it samples the partitions.
     pub checks_properties: bool,
     /// The user's own invariants. Checking them does not change the run.
-    pub invariants: Vec<Invariant>,
+    pub invariants: Vec<InvariantSpec>,
 }
 
 /// Whether a timeout can expire. Kafka's clients and Connect use the largest `int` for no timeout.
@@ -142,12 +142,12 @@ impl ClusterSpec {
             .filter(is_finite);
         // A request that a fault has delayed can still be pending after the fault has ended.
         let delays = self.faults.iter().filter_map(|fault| match fault.effect {
-            Effect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
-            | Effect::Links {
+            FaultEffect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
+            | FaultEffect::Links {
                 how: Impairment::Delay(extra),
                 ..
             } => Some(extra),
-            Effect::Links {
+            FaultEffect::Links {
                 how: Impairment::Drop,
                 ..
             } => Some(self.reconnect_time()),
@@ -225,7 +225,7 @@ impl ClusterSpec {
             has_delete_records: self.faults.iter().any(|fault| {
                 matches!(
                     fault.effect,
-                    Effect::Partition(_, PartitionAction::DeleteRecords)
+                    FaultEffect::Partition(_, PartitionAction::DeleteRecords)
                 )
             }),
             has_leader_throttle: self
@@ -566,12 +566,12 @@ pub enum PartitionStart {
     /// The leader is elected at time 0 with every replica in the ISR. No follower has fetched yet.
     Elected,
     /// The leader is elected at time 0, after earlier leader epochs in which this broker or other brokers led.
-    ElectedAfter(Box<EarlierTerms>),
+    ElectedAfter(Box<EarlierEpochs>),
 }
 
 /// The state that a leader elected at time 0 inherits from earlier leader epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EarlierTerms {
+pub struct EarlierEpochs {
     /// The initial ISR, as positions in [`PartitionSpec::replicas`]. The leader has position 0.
     pub isr: ReplicaSet,
     /// The end of the leader's log; the records have one byte each.

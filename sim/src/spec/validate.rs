@@ -4,8 +4,8 @@
 //! depend on the Kafka version or on several sections together, and faults that a program has built.
 
 use super::{
-    BrokerFault, BrokerRef, ClusterSpec, Command, Effect, FaultSpec, Impairment, LinkSet, LinkSpec,
-    Node, REPLICAS_MAX, Target,
+    BrokerFault, BrokerRef, ClusterSpec, FaultEffect, FaultSpec, Impairment, LinkSet, LinkSpec,
+    Node, OperatorCommand, REPLICAS_MAX, Target,
 };
 use isrlab_protocol::profile::FetchSizeRule;
 
@@ -55,7 +55,7 @@ impl ClusterSpec {
                 "a value that is not 0 or empty",
             ));
         }
-        if let Effect::Links {
+        if let FaultEffect::Links {
             how: Impairment::Loss(0 | 1),
             ..
         } = fault.effect
@@ -98,7 +98,7 @@ impl ClusterSpec {
         });
 
         // A role, such as the leader of a partition, stands for a broker that only the run can find.
-        let takes_roles = !matches!(fault.effect, Effect::Links { .. });
+        let takes_roles = !matches!(fault.effect, FaultEffect::Links { .. });
         let has_brokers = fault.effect.target().is_none_or(|target| match target {
             Target::One(BrokerRef::Random) => true,
             Target::One(BrokerRef::LeaderOf { .. }) => takes_roles,
@@ -107,13 +107,13 @@ impl ClusterSpec {
         });
 
         let has_others = match &fault.effect {
-            Effect::Brokers(_, BrokerFault::LagTimeout(follower)) => has_broker(follower),
-            Effect::Admin(Command::Reassign(moves)) => {
+            FaultEffect::Brokers(_, BrokerFault::LagTimeout(follower)) => has_broker(follower),
+            FaultEffect::Admin(OperatorCommand::Reassign(moves)) => {
                 moves.targets.values().flatten().all(has_broker)
             }
-            Effect::Admin(Command::SetMinIsr(topic, _)) => *topic < self.topics.len(),
-            Effect::Mirror { mirror, .. } => *mirror < self.lag.mirrors.len(),
-            Effect::ShareWrites { group, .. } => *group < self.lag.share_groups.len(),
+            FaultEffect::Admin(OperatorCommand::SetMinIsr(topic, _)) => *topic < self.topics.len(),
+            FaultEffect::Mirror { mirror, .. } => *mirror < self.lag.mirrors.len(),
+            FaultEffect::ShareWrites { group, .. } => *group < self.lag.share_groups.len(),
             _ => true,
         };
 
@@ -214,8 +214,8 @@ impl ClusterSpec {
 }
 
 /// Returns the key of a value that is 0 or empty, and must not be.
-fn zero_key(effect: &Effect) -> Option<&'static str> {
-    use {BrokerFault::*, Effect::*};
+fn zero_key(effect: &FaultEffect) -> Option<&'static str> {
+    use {BrokerFault::*, FaultEffect::*};
     match effect {
         Links { .. }
         | Hold { .. }
@@ -240,8 +240,8 @@ fn zero_key(effect: &Effect) -> Option<&'static str> {
             ..
         } if from.is_empty() => Some("from"),
         Brokers(_, Throttle(rates)) if rates.is_empty() => Some("rates"),
-        Admin(Command::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
-        Admin(Command::Reassign(moves))
+        Admin(OperatorCommand::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
+        Admin(OperatorCommand::Reassign(moves))
             if moves.concurrency == Some(0) && !moves.targets.is_empty() =>
         {
             Some("concurrency")

@@ -31,7 +31,7 @@ const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
 
 /// The state of a reader in the latest sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum BacklogState {
     /// No record is overdue. The time is when the reader last caught up, if it ever was behind.
     KeepsUp(Option<SimTime>),
     /// The reader processes records, but its oldest one is overdue.
@@ -42,10 +42,10 @@ pub enum Progress {
     Down(TaskState),
 }
 
-impl Progress {
+impl BacklogState {
     /// Whether a record is overdue, or the task is down.
     pub fn is_behind(self) -> bool {
-        !matches!(self, Progress::KeepsUp(_))
+        !matches!(self, BacklogState::KeepsUp(_))
     }
 }
 
@@ -258,16 +258,16 @@ impl Backlog {
     }
 
     /// Returns whether the reader keeps up, and if not, whether it still processes records.
-    pub fn progress(&self) -> Progress {
+    pub fn progress(&self) -> BacklogState {
         // A stuck reader has not moved in the second half of the time for which it has been behind.
         let is_stuck =
             self.moved_at <= self.growth.middle() && self.is_overdue(self.at - self.moved_at);
         match self.task {
-            TaskState::Failed(_) => Progress::Down(self.task),
-            TaskState::Stopped if self.records > 0 => Progress::Down(self.task),
-            _ if !self.growth.is_behind() => Progress::KeepsUp(self.growth.caught_up_at),
-            _ if is_stuck => Progress::Stuck(self.moved_at),
-            _ => Progress::Behind,
+            TaskState::Failed(_) => BacklogState::Down(self.task),
+            TaskState::Stopped if self.records > 0 => BacklogState::Down(self.task),
+            _ if !self.growth.is_behind() => BacklogState::KeepsUp(self.growth.caught_up_at),
+            _ if is_stuck => BacklogState::Stuck(self.moved_at),
+            _ => BacklogState::Behind,
         }
     }
 }
@@ -300,7 +300,7 @@ mod tests {
             queue(60, |step| (step as i64, 1_000)),
             queue(60, |step| (10, if step % 10 == 0 { 1_000 } else { 0 })),
         ] {
-            assert_eq!(backlog.progress(), Progress::KeepsUp(None));
+            assert_eq!(backlog.progress(), BacklogState::KeepsUp(None));
             assert_eq!(backlog.growth_per_s(), 0.0);
         }
     }
@@ -334,7 +334,7 @@ mod tests {
         let rates = |step| (10, if (50..180).contains(&step) { 0 } else { 20 });
         assert!(queue(28, rates).growth_per_s() < -80.0);
 
-        let Progress::KeepsUp(Some(at)) = queue(60, rates).progress() else {
+        let BacklogState::KeepsUp(Some(at)) = queue(60, rates).progress() else {
             panic!("the reader has caught up");
         };
         assert!(at.as_millis().abs_diff(29_000) <= 200, "{at}");
@@ -352,7 +352,7 @@ mod tests {
         for stall in (0..560).step_by(10) {
             let backlog = queue(60, |step| (2, if step < stall { 10 } else { 0 }));
             assert_eq!(backlog.growth_per_s().round(), 20.0, "{stall}");
-            assert!(matches!(backlog.progress(), Progress::Stuck(_)));
+            assert!(matches!(backlog.progress(), BacklogState::Stuck(_)));
         }
     }
 
@@ -360,6 +360,6 @@ mod tests {
     fn a_task_that_is_down_does_not_keep_up() {
         let mut backlog = queue(60, |_| (1, 1));
         backlog.task = TaskState::Stopped;
-        assert_eq!(backlog.progress(), Progress::Down(TaskState::Stopped));
+        assert_eq!(backlog.progress(), BacklogState::Down(TaskState::Stopped));
     }
 }

@@ -6,7 +6,7 @@
 use crate::engine::SimTime;
 use crate::event::PartitionIndex;
 
-/// The result of one [`Invariant`](crate::spec::invariant::Invariant) in one run.
+/// The result of one [`InvariantSpec`](crate::spec::invariant::InvariantSpec) in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InvariantResult {
     /// The invariant's name in the scenario and in reports.

@@ -17,7 +17,7 @@ mod operation;
 mod properties;
 mod subset;
 
-pub use backlog::{Backlog, Progress};
+pub use backlog::{Backlog, BacklogState};
 pub use bottleneck::{Bottleneck, LimitKind};
 pub use cut_short::CutShort;
 pub(crate) use growth::Growth;
@@ -454,7 +454,7 @@ pub struct ConsumerStats {
     pub caught_up_ns: Option<u64>,
     /// A lower bound for `caught_up_ns`. A consumer that has not caught up counts with the time since its start.
     pub caught_up_min_ns: u64,
-    /// Whether a consumer is [behind](Progress::is_behind).
+    /// Whether a consumer is [behind](BacklogState::is_behind).
     pub is_behind: bool,
     /// The longest time for which a consumer was behind without a break, in nanoseconds.
     pub behind_max_ns: u64,

@@ -13,7 +13,7 @@ named_enum! {
     }
 }
 
-/// How far an [operation](crate::spec::Effect::is_operation) got.
+/// How far an [operation](crate::spec::FaultEffect::is_operation) got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperationSummary {
     /// The name of the operation's fault in the scenario.

@@ -1,7 +1,7 @@
 //! Evaluates the properties of [`PartitionView`] at each sampling time, for expectations with `at`.
 //!
 //! The history checker judges a whole run. This file instead stores which properties a partition violated at a given
-//! time. A *term* is the records that one leader appended in one epoch.
+//! time. A *stint* is the records that one leader appended in one epoch.
 
 use crate::engine::SimTime;
 use isrlab_protocol::properties::Property;
@@ -10,7 +10,7 @@ use isrlab_protocol::properties::partition::{PartitionView, RecordId};
 /// The properties that a partition violated at each sampling time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PropertyHistory {
-    /// The last committed record of each term.
+    /// The last committed record of each stint.
     committed: Vec<RecordId>,
     /// Each time at which the set of violated properties changed, and the new set.
     changes: Vec<(SimTime, Vec<&'static str>)>,
@@ -19,9 +19,9 @@ pub struct PropertyHistory {
 impl PropertyHistory {
     /// The names of the properties, followed by `nothing` for "none is violated".
     pub const NAMES: [&str; 4] = [
-        Property::ReadIsKept.name(),
+        Property::ReadConsistent.name(),
         Property::CandidatesComplete.name(),
-        Property::LogsAgree.name(),
+        Property::NoDivergence.name(),
         "nothing",
     ];
 
@@ -33,7 +33,7 @@ impl PropertyHistory {
             .map_or(&[], |(_, violated)| violated)
     }
 
-    /// Remembers the last record of each term that consumers can read now, or could read earlier.
+    /// Remembers the last record of each stint that consumers can read now, or could read earlier.
     fn update_committed(&mut self, view: &PartitionView<'_>) {
         for (log, end) in view.readable() {
             for run in view.history.runs(log, end) {
@@ -41,10 +41,10 @@ impl PropertyHistory {
                 let known = self
                     .committed
                     .iter_mut()
-                    .find(|(term, _)| *term == run.term);
+                    .find(|(stint, _)| *stint == run.stint);
                 match known {
                     Some((_, offset)) => *offset = last_offset.max(*offset),
-                    None => self.committed.push((run.term, last_offset)),
+                    None => self.committed.push((run.stint, last_offset)),
                 }
             }
         }
@@ -56,14 +56,14 @@ impl PropertyHistory {
 
         let mut violated = Vec::new();
         if self.committed.iter().any(|&record| view.is_lost(record)) {
-            violated.push(Property::ReadIsKept.name());
+            violated.push(Property::ReadConsistent.name());
         }
         let candidate_lacks = |&record: &RecordId| view.incomplete_candidate(record).is_some();
         if self.committed.iter().any(candidate_lacks) {
             violated.push(Property::CandidatesComplete.name());
         }
         if view.logs_diverge() {
-            violated.push(Property::LogsAgree.name());
+            violated.push(Property::NoDivergence.name());
         }
 
         if violated != self.violated_at(at) {

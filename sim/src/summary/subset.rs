@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::metric::Component;
 use super::{LagSummary, METRICS, Metric, MetricId, ReadAt, RunSummary};
 use crate::event::PartitionIndex;
-use crate::history::{Findings, LostRecords, ProducerFindings, Violation};
+use crate::history::{Findings, LostRecords, PartitionViolation, ProducerFindings};
 
 /// A part of a run's results.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +67,11 @@ impl Subset {
     /// Whether the `subsets` together have all the records whose loss led to a violation.
     ///
     /// Losses are known by partition and `acks`, and by producer. So this compares their totals.
-    pub fn own_loss(subsets: &[&Subset], violation: &Violation, findings: &Findings) -> bool {
+    pub fn own_loss(
+        subsets: &[&Subset],
+        violation: &PartitionViolation,
+        findings: &Findings,
+    ) -> bool {
         let mut indices = BTreeSet::new();
         for subset in subsets {
             match subset {

@@ -346,7 +346,7 @@ impl Timestamps {
 
         // The broker's own log has only offsets, which must agree with the added records.
         let is_whole = leader.log().log_end_offset == stored.end_offset;
-        monitor.record(partition, Property::WholeBatch, is_whole, out);
+        monitor.record(partition, Property::WholeBatchOrNothing, is_whole, out);
 
         let timestamps = self.added.iter().map(|added| Timestamp {
             value: added.timestamp,
@@ -382,7 +382,7 @@ impl Timestamps {
         {
             let holds = log_append_time_is_monotonic(previous.time, current.time);
             if previous.epoch == current.epoch {
-                monitor.record(partition, Property::LogAppendTimeMonotonic, holds, out);
+                monitor.record(partition, Property::LogAppendTimeHolds, holds, out);
                 stats.append_time_back_in_epoch = (!holds).into();
             } else {
                 stats.append_time_back_across_epochs = (!holds).into();

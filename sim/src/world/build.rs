@@ -10,7 +10,7 @@ use super::fault::Fault;
 use super::quorum::Quorum;
 use super::route::context;
 use super::{Cluster, view};
-use crate::clients::producer::Producer;
+use crate::clients::producer::ProducerApplication;
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::environment::Environment;
@@ -18,10 +18,12 @@ use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::history::{CheckerConfig, Deadline, FaultInfo, Outages, PartitionInfo, ProducerInfo};
+use crate::history::{
+    CheckerConfig, DeliveryLimits, FaultInfo, Outages, PartitionInfo, ProducerInfo,
+};
 use crate::monitor::Monitor;
 use crate::spec::{
-    BatchLimits, ClusterSpec, ConsumerSpec, EarlierTerms, FaultSpec, Node, PartitionSpec,
+    BatchLimits, ClusterSpec, ConsumerSpec, EarlierEpochs, FaultSpec, Node, PartitionSpec,
     PartitionStart, REPLICAS_MAX, SpecError, Target, TimerPhases,
 };
 use crate::timestamps::Timestamps;
@@ -39,8 +41,8 @@ use isrlab_protocol::partition::Epochs;
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::records::Records;
 use isrlab_protocol::{
-    FollowerState, LeaderSettings, LogOffsets, Offset, PartitionLeader, ReplicaSet, TermId, TimeMs,
-    UNKNOWN_OFFSET,
+    FollowerState, LeaderSettings, LogOffsets, Offset, PartitionLeader, ReplicaSet, StintId,
+    TimeMs, UNKNOWN_OFFSET,
 };
 
 /// A KRaft controller checks the sessions this many times per session timeout.
@@ -54,9 +56,9 @@ const LEADER_SLOT: usize = 0;
 /// The leader epoch of records from before the election with which a scenario starts.
 const EARLIER_EPOCH: i32 = -1;
 
-/// A replica's log and role, and the term of its last record. A term is the run of records that
+/// A replica's log and role, and the stint of its last record. A stint is the run of records that
 /// one leader appended in one epoch.
-type ReplicaState = (PartitionLeader<REPLICAS_MAX>, TermId);
+type ReplicaState = (PartitionLeader<REPLICAS_MAX>, StintId);
 
 /// All partitions at time 0.
 struct InitialPartitions {
@@ -215,7 +217,7 @@ impl Cluster {
                 let leader = view!(self).replica(partition, LEADER_SLOT);
                 InitialLog {
                     partition,
-                    term: leader.term(),
+                    stint: leader.stint(),
                     high_watermark: leader.log().high_watermark,
                 }
             })
@@ -336,7 +338,7 @@ impl Cluster {
                     .settings
                     .rules
                     .delivery_timeout
-                    .then_some(Deadline {
+                    .then_some(DeliveryLimits {
                         delivery_timeout: producer.settings.delivery_timeout,
                         max_block: producer.settings.max_block,
                     }),
@@ -394,9 +396,9 @@ impl Cluster {
             .emit_initial_state(view!(self), observer);
 
         for (partition, (topic, number)) in PartitionIndex::enumerate(self.spec.all_partitions()) {
-            let term = view!(self).replica(partition, LEADER_SLOT).term();
+            let stint = view!(self).replica(partition, LEADER_SLOT).stint();
             let stored = 0..topic.stored_records(number);
-            for span in self.arena.records.history.spans(term, stored) {
+            for span in self.arena.records.history.spans(stint, stored) {
                 observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
             }
         }
@@ -429,15 +431,15 @@ fn create_partitions(
 
     for (partition, (topic, number)) in PartitionIndex::enumerate(spec.all_partitions()) {
         let stored = topic.stored_records(number);
-        let stored_term = if stored > 0 {
+        let stored_stint = if stored > 0 {
             let rule = spec.profile.fetch_size_rule;
             arena.records.begin_stored(topic.storage.record_bytes, rule)
         } else {
-            TermId::EMPTY
+            StintId::EMPTY
         };
         if let Some(limits) = topic.retention_within(longest_run) {
             let stored_records = Span {
-                term: stored_term,
+                stint: stored_stint,
                 start: 0,
                 end: stored,
             };
@@ -452,7 +454,7 @@ fn create_partitions(
             &topic.partitions[number],
             &config.partitions[partition],
             config,
-            stored_term,
+            stored_stint,
             stored,
             &mut arena.records,
         );
@@ -466,8 +468,8 @@ fn create_partitions(
         for (slot, host) in hosts.iter().enumerate() {
             let replica = Replica::new(partition, slot, config, CLOCK_AT_START_MS);
             replicas[host.broker].push(match states.get(slot) {
-                Some((state, term)) => replica
-                    .with_state(state.clone(), *term, partition_epochs, &mut arena.records)
+                Some((state, stint)) => replica
+                    .with_state(state.clone(), *stint, partition_epochs, &mut arena.records)
                     .with_checkpoint(stored),
                 // Only a later reassignment uses this replica.
                 None => replica,
@@ -512,11 +514,11 @@ fn create_producers(
     network: &Network,
     metadata: &VersionedLeaders,
     streams: &Streams,
-) -> Vec<Producer> {
+) -> Vec<ProducerApplication> {
     (0..spec.producers.len())
         .map(|index| {
             let link = network.first_link(index);
-            Producer::new(spec, index as u32, link, metadata.newest(), streams)
+            ProducerApplication::new(spec, index as u32, link, metadata.newest(), streams)
         })
         .collect()
 }
@@ -699,39 +701,39 @@ fn set_isr(
 }
 
 /// The assigned replicas of a partition at time 0. The first one leads. Each has `stored` records of
-/// `stored_term`.
+/// `stored_stint`.
 fn initial_states(
     spec: &PartitionSpec,
     config: &PartitionConfig,
     cluster: &Config,
-    stored_term: TermId,
+    stored_stint: StintId,
     stored: Offset,
     records: &mut Records,
 ) -> Vec<ReplicaState> {
     let clock = CLOCK_AT_START_MS;
     let all = ReplicaSet::first(spec.replicas.len());
     let states = setup::replicas(config, all.len(), stored);
-    let mut states: Vec<_> = states.map(|state| (state, stored_term)).collect();
-    let ([(leader, term)], followers) = states
+    let mut states: Vec<_> = states.map(|state| (state, stored_stint)).collect();
+    let ([(leader, stint)], followers) = states
         .split_first_chunk_mut()
         .expect("a partition has a replica");
 
     // A scenario can start just after an election, with the logs and follower states from before it.
     let mut isr = all;
     if let PartitionStart::ElectedAfter(earlier) = &spec.start {
-        let EarlierTerms {
+        let EarlierEpochs {
             log_end_offset,
             high_watermark,
             ..
         } = **earlier;
-        *term = records.begin(TermId::EMPTY, 0, EARLIER_EPOCH);
+        *stint = records.begin(StintId::EMPTY, 0, EARLIER_EPOCH);
         isr = earlier.isr;
         leader.set_log(LogOffsets {
             log_end_offset,
             high_watermark,
         });
 
-        for (state, follower_term) in followers {
+        for (state, follower_stint) in followers {
             let slot = state.slot();
             let follower = earlier.followers[slot];
             let last_caught_up = clock - TimeMs::from(follower.caught_up_before);
@@ -749,7 +751,7 @@ fn initial_states(
                 log_end_offset: follower.log_end_offset,
                 high_watermark: high_watermark.min(follower.log_end_offset),
             });
-            *follower_term = records.history.at(*term, follower.log_end_offset);
+            *follower_stint = records.history.at(*stint, follower.log_end_offset);
         }
     }
 

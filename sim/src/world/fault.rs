@@ -9,15 +9,15 @@ use std::collections::VecDeque;
 
 use super::{Cluster, view};
 use crate::clients::MirrorTask;
-use crate::engine::{Scheduler, SimDuration, SimTime, Stream, Streams};
+use crate::engine::{RandomStream, Scheduler, SimDuration, SimTime, Streams};
 use crate::event::{
     self, BrokerChangeKind, Change, Event, Evidence, Observer, RecordEvent, Removal, Scope,
 };
 use crate::hardware::network::{Envelope, Peer};
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::{
-    BrokerFault, BrokerRef, Command, Effect, FailoverCause, FaultSpec, FaultTrigger, Impairment,
-    LinkSet, Node, PartitionAction, Stop, Target,
+    BrokerFault, BrokerRef, FailoverCause, FaultEffect, FaultSpec, FaultTrigger, Impairment,
+    LinkSet, Node, OperatorCommand, PartitionAction, Stop, Target,
 };
 use isrlab_protocol::Offset;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -69,9 +69,9 @@ pub(super) struct Fault {
     next_due: Option<SimTime>,
     delay: SimDuration,
     /// The random stream for `delay`; `None` if the fault has no `spread`.
-    delay_stream: Option<Stream>,
+    delay_stream: Option<RandomStream>,
     /// The random stream that picks the target broker; `None` unless the target is [`BrokerRef::Random`].
-    broker_stream: Option<Stream>,
+    broker_stream: Option<RandomStream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
     /// Why an occurrence had no effect, such as "the broker was not running". Only the first reason is kept.
@@ -86,7 +86,7 @@ pub(super) struct Fault {
     /// power loss is not known in advance, so entries move to `flushed_ends` as they age.
     unflushed_ends: VecDeque<LogEnd>,
     /// The broker that the trigger event was about, such as the follower that left the ISR; `None` until the trigger
-    /// fires. For an [`Effect::Hold`] that names a broker, the broker whose message it waits for.
+    /// fires. For a [`FaultEffect::Hold`] that names a broker, the broker whose message it waits for.
     subject: Option<BrokerIndex>,
 }
 
@@ -168,7 +168,7 @@ impl Fault {
 
     /// Explains why the fault has never had an effect. The text is a clause, for use in a longer message.
     pub(super) fn why_idle(&self) -> String {
-        let is_hold = matches!(self.spec.effect, Effect::Hold { .. });
+        let is_hold = matches!(self.spec.effect, FaultEffect::Hold { .. });
         match (self.obstacle, self.spec.schedule.after) {
             (Some(obstacle), _) => obstacle.to_owned(),
             (None, Some(trigger)) if self.subject.is_none() => {
@@ -179,10 +179,10 @@ impl Fault {
         }
     }
 
-    /// Returns the event that begins an occurrence. An [`Effect::Hold`] first waits for the message to delay.
+    /// Returns the event that begins an occurrence. A [`FaultEffect::Hold`] first waits for the message to delay.
     fn first_event(&self, index: u32) -> Scheduled {
         match self.spec.effect {
-            Effect::Hold { .. } => Scheduled::AwaitMessage(index),
+            FaultEffect::Hold { .. } => Scheduled::AwaitMessage(index),
             _ => Scheduled::FaultStarts(index),
         }
     }
@@ -390,10 +390,10 @@ impl Cluster {
         Some(running[stream.below(running.len() as u64) as usize])
     }
 
-    /// Tells the network to catch the next message that an [`Effect::Hold`] fault wants to delay.
+    /// Tells the network to catch the next message that a [`FaultEffect::Hold`] fault wants to delay.
     pub(super) fn await_message(&mut self, index: u32) {
         let fault = index as usize;
-        let Effect::Hold {
+        let FaultEffect::Hold {
             broker: named,
             message,
             ..
@@ -420,7 +420,7 @@ impl Cluster {
         let fault = &self.faults[index];
         match (fault.spec.effect.target(), &fault.spec.effect) {
             (None, _) => Vec::new(),
-            (_, Effect::Hold { .. }) => fault.subject.into_iter().collect(),
+            (_, FaultEffect::Hold { .. }) => fault.subject.into_iter().collect(),
             (Some(Target::One(broker)), _) => self.resolve(index, broker).into_iter().collect(),
             (Some(Target::List(ids)), _) => {
                 ids.iter().map(|&id| self.spec.broker_index(id)).collect()
@@ -429,17 +429,17 @@ impl Cluster {
     }
 
     /// Returns the part of the cluster that an effect touches. `ids` has the `broker.id`s of the targeted brokers.
-    fn scope(&self, effect: &Effect, ids: Vec<i32>) -> Scope {
-        use Command::*;
+    fn scope(&self, effect: &FaultEffect, ids: Vec<i32>) -> Scope {
+        use OperatorCommand::*;
         let index_of = |&target| self.spec.partition_index(target);
 
         match effect {
-            Effect::Controller(..) | Effect::Hold { broker: None, .. } => Scope::Cluster,
-            Effect::Brokers(..)
-            | Effect::Restarts(..)
-            | Effect::Hold { .. }
-            | Effect::Admin(PreferLeader(..)) => Scope::Brokers(ids),
-            Effect::Links { links, .. } => match links.clone() {
+            FaultEffect::Controller(..) | FaultEffect::Hold { broker: None, .. } => Scope::Cluster,
+            FaultEffect::Brokers(..)
+            | FaultEffect::Restarts(..)
+            | FaultEffect::Hold { .. }
+            | FaultEffect::Admin(PreferLeader(..)) => Scope::Brokers(ids),
+            FaultEffect::Links { links, .. } => match links.clone() {
                 LinkSet::Between {
                     from,
                     to,
@@ -480,23 +480,24 @@ impl Cluster {
                     both_ways: true,
                 },
             },
-            Effect::Partition(partition, _) | Effect::Admin(CancelReassignment(partition)) => {
+            FaultEffect::Partition(partition, _)
+            | FaultEffect::Admin(CancelReassignment(partition)) => {
                 Scope::Partitions(vec![index_of(partition)])
             }
-            Effect::Admin(Elect(partitions, _)) => {
+            FaultEffect::Admin(Elect(partitions, _)) => {
                 Scope::Partitions(partitions.iter().map(index_of).collect())
             }
-            Effect::Admin(Reassign(moves)) => {
+            FaultEffect::Admin(Reassign(moves)) => {
                 Scope::Partitions(moves.targets.keys().map(index_of).collect())
             }
-            &Effect::Admin(SetMinIsr(topic, _)) => {
+            &FaultEffect::Admin(SetMinIsr(topic, _)) => {
                 Scope::Partitions(self.spec.partitions_of(topic).map(PartitionIndex).collect())
             }
-            &Effect::Mirror { mirror, .. } => {
+            &FaultEffect::Mirror { mirror, .. } => {
                 let copies = self.spec.lag.mirrors[mirror].partitions.iter();
                 Scope::Reader(copies.map(|(_, target)| index_of(target)).collect())
             }
-            Effect::ShareWrites { .. } => Scope::Reader(Vec::new()),
+            FaultEffect::ShareWrites { .. } => Scope::Reader(Vec::new()),
         }
     }
 
@@ -538,7 +539,7 @@ impl Cluster {
         let names_one_broker = matches!(spec.effect.target(), Some(Target::One(_)));
         let broker = ids.first().copied().filter(|_| names_one_broker);
         let lacks_broker = names_one_broker && broker.is_none();
-        if let Effect::Links { links, .. } = &mut spec.effect {
+        if let FaultEffect::Links { links, .. } = &mut spec.effect {
             links.resolve(&ids);
         }
         let scope = self.scope(&spec.effect, ids);
@@ -588,45 +589,49 @@ impl Cluster {
 
     /// Explains why an `effect` on these `brokers` has just changed nothing. The text is a clause, for use in a longer
     /// message.
-    fn obstacle(&self, effect: &Effect, brokers: &[BrokerIndex]) -> &'static str {
+    fn obstacle(&self, effect: &FaultEffect, brokers: &[BrokerIndex]) -> &'static str {
         use BrokerFault::*;
         let is_down = |&broker: &BrokerIndex| !self.brokers[broker].is_running();
 
         match effect {
-            Effect::Controller(..) | Effect::Admin(_) | Effect::Brokers(_, SessionExpiry)
+            FaultEffect::Controller(..)
+            | FaultEffect::Admin(_)
+            | FaultEffect::Brokers(_, SessionExpiry)
                 if !self.controller.is_active() =>
             {
                 "no controller was active"
             }
-            Effect::Admin(Command::CancelReassignment(_)) => {
+            FaultEffect::Admin(OperatorCommand::CancelReassignment(_)) => {
                 "no reassignment was under way, no original replica was in the ISR, or this version cannot cancel one"
             }
-            Effect::Admin(Command::Elect(..) | Command::PreferLeader(..)) => {
+            FaultEffect::Admin(OperatorCommand::Elect(..) | OperatorCommand::PreferLeader(..)) => {
                 "no election was needed, the wanted replica was not eligible, or this version has no such command"
             }
-            Effect::Admin(_) => "the controller refused the request",
+            FaultEffect::Admin(_) => "the controller refused the request",
 
-            Effect::Brokers(_, DeleteCheckpoints) => {
+            FaultEffect::Brokers(_, DeleteCheckpoints) => {
                 "the broker was running, or had no checkpoints"
             }
-            Effect::Brokers(..) if brokers.iter().all(is_down) => "the broker was not running",
-            Effect::Brokers(_, Stop(..)) => "the broker was already shutting down",
-            Effect::Brokers(_, FetcherStall(..)) => "the broker was no follower of that partition",
-            Effect::Brokers(_, SessionExpiry) => "the broker had no session",
-            Effect::Brokers(..) => "the broker was not in a state to do that",
+            FaultEffect::Brokers(..) if brokers.iter().all(is_down) => "the broker was not running",
+            FaultEffect::Brokers(_, Stop(..)) => "the broker was already shutting down",
+            FaultEffect::Brokers(_, FetcherStall(..)) => {
+                "the broker was no follower of that partition"
+            }
+            FaultEffect::Brokers(_, SessionExpiry) => "the broker had no session",
+            FaultEffect::Brokers(..) => "the broker was not in a state to do that",
 
-            Effect::Partition(_, PartitionAction::OffloadRecords) => {
+            FaultEffect::Partition(_, PartitionAction::OffloadRecords) => {
                 "no replica had records to offload"
             }
-            Effect::Partition(..) => {
+            FaultEffect::Partition(..) => {
                 "the partition had no leader that responded, or this version cannot do that"
             }
-            Effect::Links { .. } => "those nodes had no connection while it lasted",
-            Effect::Mirror { .. } => "no task of the mirror was running",
-            Effect::Controller(..)
-            | Effect::Restarts(..)
-            | Effect::Hold { .. }
-            | Effect::ShareWrites { .. } => "it changed nothing",
+            FaultEffect::Links { .. } => "those nodes had no connection while it lasted",
+            FaultEffect::Mirror { .. } => "no task of the mirror was running",
+            FaultEffect::Controller(..)
+            | FaultEffect::Restarts(..)
+            | FaultEffect::Hold { .. }
+            | FaultEffect::ShareWrites { .. } => "it changed nothing",
         }
     }
 
@@ -642,7 +647,7 @@ impl Cluster {
     ) -> bool {
         let now = self.now();
         match spec.effect {
-            Effect::Brokers(_, ref fault) => {
+            FaultEffect::Brokers(_, ref fault) => {
                 let mut has_effect = false;
                 for &affected in brokers {
                     let was_running = self.brokers[affected].is_running();
@@ -666,12 +671,12 @@ impl Cluster {
                 has_effect
             }
 
-            Effect::Restarts(_, restart) => {
+            FaultEffect::Restarts(_, restart) => {
                 self.begin_restarts(index, restart, brokers);
                 !brokers.is_empty()
             }
 
-            Effect::Links {
+            FaultEffect::Links {
                 ref links,
                 how,
                 length,
@@ -683,21 +688,21 @@ impl Cluster {
             }
 
             // The network has already caught the message, and keeps it until the fault ends.
-            Effect::Hold { .. } => true,
-            Effect::Controller(cause, _) => self.stop_controller(cause, observer),
-            Effect::Admin(ref command) => self.send_command(index, command, observer),
-            Effect::Partition(target, action) => {
+            FaultEffect::Hold { .. } => true,
+            FaultEffect::Controller(cause, _) => self.stop_controller(cause, observer),
+            FaultEffect::Admin(ref command) => self.send_command(index, command, observer),
+            FaultEffect::Partition(target, action) => {
                 self.apply_to_partition(action, self.spec.partition_index(target), observer)
             }
 
-            Effect::Mirror { mirror, how, .. } => {
+            FaultEffect::Mirror { mirror, how, .. } => {
                 let mut has_effect = false;
                 for task in self.spec.lag.tasks_of(mirror) {
                     has_effect |= self.mirror(task, observer, |task, cx| task.start_fault(how, cx));
                 }
                 has_effect
             }
-            Effect::ShareWrites { group, fault, .. } => {
+            FaultEffect::ShareWrites { group, fault, .. } => {
                 self.share_groups[group].start_write_fault(fault);
                 true
             }
@@ -878,33 +883,33 @@ impl Cluster {
         let Fault { spec, active, .. } = &mut self.faults[fault];
         let Occurrence { brokers, .. } = active.pop_front().expect("the fault has started");
         match spec.effect.clone() {
-            Effect::Brokers(_, fault) => {
+            FaultEffect::Brokers(_, fault) => {
                 for affected in brokers {
                     self.revert_on_broker(index, &fault, affected, observer);
                 }
             }
-            Effect::Links { links, how, .. } => {
+            FaultEffect::Links { links, how, .. } => {
                 self.environment.monitor.on_network_fault(how);
                 self.environment.network.end_fault(&spec.name);
                 if let (LinkSet::Between { .. }, Impairment::Stall) = (links, how) {
                     self.retry_controller();
                 }
             }
-            Effect::Hold { .. } => {
+            FaultEffect::Hold { .. } => {
                 for message in self.environment.network.release(index) {
                     self.arrive(&Scheduled::Deliver(message), observer);
                 }
             }
-            Effect::Controller(..) => self.start_controller(observer),
-            Effect::Mirror { mirror, .. } => {
+            FaultEffect::Controller(..) => self.start_controller(observer),
+            FaultEffect::Mirror { mirror, .. } => {
                 for task in self.spec.lag.tasks_of(mirror) {
                     self.mirror(task, observer, MirrorTask::end_fault);
                 }
             }
-            Effect::ShareWrites { group, fault, .. } => {
+            FaultEffect::ShareWrites { group, fault, .. } => {
                 self.share_groups[group].end_write_fault(fault)
             }
-            Effect::Restarts(..) | Effect::Admin(_) | Effect::Partition(..) => {}
+            FaultEffect::Restarts(..) | FaultEffect::Admin(_) | FaultEffect::Partition(..) => {}
         }
 
         self.check_quorum(observer);
@@ -1055,7 +1060,7 @@ impl Cluster {
                 .faults
                 .iter()
                 .filter(|fault| !fault.active.is_empty())
-                .any(|fault| matches!(fault.spec.effect, Effect::Controller(..)))
+                .any(|fault| matches!(fault.spec.effect, FaultEffect::Controller(..)))
         {
             self.controller(observer, |node, cx| node.start(cx));
         }

@@ -38,7 +38,7 @@ use self::quorum::Quorum;
 pub use self::sample::RunOptions;
 use self::sample::SampleTimes;
 pub use self::stop::{Overload, RunEnd};
-use crate::clients::producer::Producer;
+use crate::clients::producer::ProducerApplication;
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimTime;
 use crate::environment::Environment;
@@ -65,7 +65,7 @@ pub(crate) struct Cluster {
     controller: ControllerNode,
     /// Decides which KRaft voter is the active controller.
     quorum: Quorum,
-    producers: Vec<Producer>,
+    producers: Vec<ProducerApplication>,
     consumers: Vec<Consumer>,
     /// The tasks of all mirrors. Each drives one of the consumers and one of the producers.
     mirrors: Vec<MirrorTask>,
@@ -192,7 +192,9 @@ impl Cluster {
             Scheduled::Timer(node, timer) => self.fire_timer(node, timer, observer),
             Scheduled::Transfer => self.environment.advance_transfers(),
             Scheduled::Retransmit(link, channel) => self.retransmit(link, channel, observer),
-            Scheduled::Arrival(index) => self.producer(index, observer, Producer::on_arrival),
+            Scheduled::Arrival(index) => {
+                self.producer(index, observer, ProducerApplication::on_arrival)
+            }
             Scheduled::ProducerTimer(index, broker, timer) => {
                 self.producer(index, observer, |producer, cx| {
                     producer.on_timer(broker, timer, cx)

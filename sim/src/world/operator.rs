@@ -1,4 +1,4 @@
-//! The operator, who sends commands and takes the steps of an [operation](crate::spec::Effect::is_operation).
+//! The operator, who sends commands and takes the steps of an [operation](crate::spec::FaultEffect::is_operation).
 //!
 //! Like a script around Kafka's tools, it polls the controller's metadata and the brokers'
 //! processes, and runs commands. It knows none of Kafka's rules.
@@ -20,11 +20,11 @@ use super::Cluster;
 use crate::engine::SimDuration;
 use crate::event::{Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
-use crate::spec::{Command, ManualElection, Reassignment, Restart, Wait};
+use crate::spec::{ManualElection, OperatorCommand, Reassignment, Restart, Wait};
 use crate::summary::{OperationSummary, StepUnit};
 use isrlab_protocol::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
 use isrlab_protocol::node::broker::Disk;
-use isrlab_protocol::node::{Broker, Delay, IsrAuthor};
+use isrlab_protocol::node::{Broker, DelayKind, IsrAuthor};
 
 /// The time between two polls of the cluster. A shorter one starts the next step sooner, but costs more events.
 const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
@@ -121,18 +121,18 @@ impl Cluster {
     pub(super) fn send_command(
         &mut self,
         index: u32,
-        command: &Command,
+        command: &OperatorCommand,
         observer: &mut dyn Observer,
     ) -> bool {
         match *command {
-            Command::PreferLeader(target, id) => {
+            OperatorCommand::PreferLeader(target, id) => {
                 let partition = self.spec.partition_index(target);
                 let broker = self.spec.broker_index(id);
                 self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |controller| {
                     controller.prefer_leader(partition, broker)
                 })
             }
-            Command::Elect(ref targets, how) => {
+            OperatorCommand::Elect(ref targets, how) => {
                 let partitions: Vec<PartitionIndex> = targets
                     .iter()
                     .map(|&target| self.spec.partition_index(target))
@@ -149,14 +149,14 @@ impl Cluster {
                     has_elected
                 })
             }
-            Command::Reassign(ref moves) => self.reassign(index, moves, observer),
-            Command::CancelReassignment(target) => {
+            OperatorCommand::Reassign(ref moves) => self.reassign(index, moves, observer),
+            OperatorCommand::CancelReassignment(target) => {
                 let partition = self.spec.partition_index(target);
                 self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
                     controller.cancel_reassignment(partition).is_ok()
                 })
             }
-            Command::SetMinIsr(topic, value) => {
+            OperatorCommand::SetMinIsr(topic, value) => {
                 let partitions = self.spec.partitions_of(topic);
                 self.administer(
                     IsrAuthor::Controller(ControllerOperation::MinIsrChange),
@@ -375,7 +375,7 @@ impl Cluster {
             observer.emit(self.now(), Evidence::StoppedByFault { broker });
         }
         if begins && !spec.crashes {
-            work.shutdown_time = self.environment.machines[index].draw(Delay::Shutdown);
+            work.shutdown_time = self.environment.machines[index].draw(DelayKind::Shutdown);
         }
 
         let is_down = !self.brokers[index].is_running();

@@ -9,11 +9,11 @@
 //! then [`Phase::Electing`], and then [`Phase::Active`] with a random candidate.
 
 use super::Cluster;
-use crate::engine::{SimDuration, SimTime, Stream, Streams};
+use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
 use crate::event::{Change, Evidence, Observer, QuorumState};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
-use crate::spec::{BrokerFault, Effect, FaultSpec, Node, QuorumSpec, Stop};
+use crate::spec::{BrokerFault, FaultEffect, FaultSpec, Node, QuorumSpec, Stop};
 use isrlab_protocol::node::{ConnectionId, ControllerStop};
 
 /// The longest time between two responses to a voter (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
@@ -54,7 +54,7 @@ pub(super) struct Quorum {
     dedicated: Vec<Process>,
     /// The state in the latest event.
     reported: Option<QuorumState>,
-    random: Stream,
+    random: RandomStream,
 }
 
 impl Quorum {
@@ -111,7 +111,7 @@ impl Cluster {
     /// Returns whether it stopped or paused any.
     pub(super) fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool {
         let now = self.now();
-        let Effect::Brokers(target, effect) = &fault.effect else {
+        let FaultEffect::Brokers(target, effect) = &fault.effect else {
             return false;
         };
 

@@ -19,7 +19,7 @@
 use std::ops::Range;
 
 use super::Cluster;
-use crate::clients::producer::Producer;
+use crate::clients::producer::ProducerApplication;
 use crate::clients::{ClientContext, MirrorClients, MirrorTask, ShareGroup};
 use crate::event::{Event, Observer};
 use crate::hardware::network::{Channel, Envelope, Link, MessageId, Peer};
@@ -338,7 +338,7 @@ impl Cluster {
         &mut self,
         index: u32,
         observer: &mut dyn Observer,
-        handler: impl FnOnce(&mut Producer, &mut ClientContext<'_>),
+        handler: impl FnOnce(&mut ProducerApplication, &mut ClientContext<'_>),
     ) {
         let producer = &mut self.producers[index as usize];
         handler(producer, &mut context!(self, observer));

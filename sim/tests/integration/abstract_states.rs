@@ -140,7 +140,7 @@ fn a_partition_without_a_live_replica_is_offline() {
 
 #[test]
 fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
-    let late = Effect::Brokers(1.into(), BrokerFault::MetadataDelay(ms(45_000)));
+    let late = FaultEffect::Brokers(1.into(), BrokerFault::MetadataDelay(ms(45_000)));
     let mut spec = cluster();
     spec.faults = vec![named_fault("late", 1_000, late), pause(2, 2_000, 50_000)];
     let (states, _) = observe::<States>(&spec, 1);
@@ -154,7 +154,7 @@ fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
 #[test]
 fn a_response_can_overtake_the_metadata_and_a_proposal_can_stay_open() {
     let cut = |from, to, length| separate(vec![from], vec![to], false, ms(length));
-    let late = Effect::Brokers(1.into(), BrokerFault::MetadataDelay(ms(30_000)));
+    let late = FaultEffect::Brokers(1.into(), BrokerFault::MetadataDelay(ms(30_000)));
     let mut spec = cluster();
     spec.replication.replica_lag_time_max = ms(2_000);
     spec.faults = vec![

@@ -62,7 +62,7 @@ fn cluster(profile: &str, seconds: u64) -> ClusterSpec {
     spec
 }
 
-fn fault(effect: Effect, at: u64) -> FaultSpec {
+fn fault(effect: FaultEffect, at: u64) -> FaultSpec {
     named_fault(&format!("fault at {at}"), at, effect)
 }
 

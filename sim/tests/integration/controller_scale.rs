@@ -22,7 +22,7 @@ fn heartbeat(controller: &mut KraftController, now_ms: i64, broker: u16) -> Hear
 
 #[test]
 fn allocations_depend_only_on_the_changes() {
-    let rules = ControllerRules::of(4, 4).unwrap();
+    let rules = KraftRules::of(4, 4).unwrap();
     let mut controller = KraftController::new(rules, ControllerSettings::default());
     for broker in 0..BROKERS {
         let registration = BrokerRegistration {

@@ -3,7 +3,7 @@
 //! The recorded draws were computed by a separate program from the documentation of
 //! `engine::Streams`. If one of these tests fails, every recorded run has changed.
 
-use isrlab_sim::engine::{Distribution, DistributionError, SimDuration, Stream, Streams};
+use isrlab_sim::engine::{Distribution, DistributionError, RandomStream, SimDuration, Streams};
 
 const MILLI: SimDuration = SimDuration::from_millis(1);
 
@@ -136,7 +136,7 @@ fn means_and_quantiles_are_those_of_the_distributions() {
 #[test]
 fn samples_saturate_and_are_never_negative() {
     let sample_all = |distribution: Distribution| {
-        let mut stream: Stream = Streams::new(5).stream("test", "extremes");
+        let mut stream: RandomStream = Streams::new(5).stream("test", "extremes");
         (0..1_000)
             .map(|_| distribution.sample(&mut stream))
             .collect::<Vec<_>>()

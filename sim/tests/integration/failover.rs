@@ -142,17 +142,17 @@ fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
     (recorder, summary)
 }
 
-fn fault(effect: Effect) -> FaultSpec {
+fn fault(effect: FaultEffect) -> FaultSpec {
     named_fault("fault", 30_000, effect)
 }
 
-fn controller_failover(pauses: bool, length: SimDuration) -> Effect {
+fn controller_failover(pauses: bool, length: SimDuration) -> FaultEffect {
     let how = if pauses {
         FailoverCause::Pause
     } else {
         FailoverCause::Crash
     };
-    Effect::Controller(how, length)
+    FaultEffect::Controller(how, length)
 }
 
 impl Recorder {
@@ -188,7 +188,7 @@ fn a_healthy_cluster_changes_nothing() {
 #[test]
 fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(Effect::Brokers(
+    spec.faults = vec![fault(FaultEffect::Brokers(
         1.into(),
         BrokerFault::Pause(ms(25_000)),
     ))];
@@ -258,7 +258,7 @@ fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
 #[test]
 fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
     let crash = |after| stop(1, Stop::Crash, Some(ms(after)));
-    let pause = |length| Effect::Brokers(1.into(), BrokerFault::Pause(ms(length)));
+    let pause = |length| FaultEffect::Brokers(1.into(), BrokerFault::Pause(ms(length)));
     let cases = [
         ("kafka-3.9", crash(20_000), 7_000..9_010),
         ("kafka-3.9", crash(0), 3_000..5_000),
@@ -299,7 +299,7 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
 #[test]
 fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
     let shutdown = |restart_after| stop(1, Stop::Shutdown, restart_after);
-    let stall = Effect::Links {
+    let stall = FaultEffect::Links {
         links: LinkSet::Connections(Some(Node::Broker(1)), None),
         how: Impairment::Stall,
         length: ms(21_500),
@@ -356,7 +356,7 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
     spec.faults = vec![named_fault(
         "fault",
         0,
-        Effect::Brokers(1.into(), BrokerFault::Pause(ms(900_000))),
+        FaultEffect::Brokers(1.into(), BrokerFault::Pause(ms(900_000))),
     )];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let (end, _) = cluster
@@ -568,7 +568,7 @@ fn a_fault_can_target_the_current_leader() {
         topic: 0,
         partition: 2,
     };
-    spec.faults = vec![fault(Effect::Brokers(
+    spec.faults = vec![fault(FaultEffect::Brokers(
         Target::One(broker),
         BrokerFault::Pause(ms(2_000)),
     ))];
@@ -712,8 +712,8 @@ fn with_zookeeper_every_fault_heals() {
     let cut_off = |from: Vec<Node>, to: Vec<Node>| separate(from, to, true, ms(25_000));
     let others = [Node::Broker(2), Node::Broker(3)];
     let kinds = [
-        Effect::Brokers(broker.into(), BrokerFault::Pause(ms(2_000))),
-        Effect::Brokers(broker.into(), BrokerFault::Pause(ms(30_000))),
+        FaultEffect::Brokers(broker.into(), BrokerFault::Pause(ms(2_000))),
+        FaultEffect::Brokers(broker.into(), BrokerFault::Pause(ms(30_000))),
         stop(broker, Stop::Crash, Some(ms(0))),
         stop(broker, Stop::PowerLoss(unflushed), restart_after),
         stop(broker, Stop::DiskLoss, restart_after),

@@ -7,7 +7,7 @@ use isrlab_sim::spec::*;
 
 use crate::common::*;
 
-fn fault(effect: Effect, at: u64) -> FaultSpec {
+fn fault(effect: FaultEffect, at: u64) -> FaultSpec {
     named_fault("fault", at, effect)
 }
 
@@ -108,7 +108,7 @@ fn a_stalled_link_delivers_all_at_its_end() {
     let mut spec = one_partition("post-4485", 2, 30_000);
     let link = LinkSet::Connections(Some(Node::Broker(2)), None);
     spec.faults = vec![fault(
-        Effect::Links {
+        FaultEffect::Links {
             links: link,
             how: Impairment::Stall,
             length: ms(18_000),
@@ -120,7 +120,7 @@ fn a_stalled_link_delivers_all_at_its_end() {
     assert_eq!(summary.exercised.faults, [("fault".to_owned(), 1)]);
     let nothing = LinkSet::Connections(Some(Node::Broker(1)), None);
     spec.faults = vec![fault(
-        Effect::Links {
+        FaultEffect::Links {
             links: nothing,
             how: Impairment::Stall,
             length: ms(18_000),
@@ -140,7 +140,7 @@ fn a_delayed_link_is_slower_for_a_while() {
     let mut spec = one_partition("post-4485", 1, 3_000);
     let link = LinkSet::Connections(Some(Node::Client("p".into())), Some(1.into()));
     spec.faults = vec![fault(
-        Effect::Links {
+        FaultEffect::Links {
             links: link,
             how: Impairment::Delay(ms(20)),
             length: ms(1_000),
@@ -245,7 +245,7 @@ fn a_connection_made_while_a_link_is_slow_is_slow_too() {
     let slow = |from: u64| {
         let mut spec = one_partition("kafka-2.6", 2, 20_000);
         let link = LinkSet::Connections(Some(Node::Broker(1)), None);
-        let delay = Effect::Links {
+        let delay = FaultEffect::Links {
             links: link,
             how: Impairment::Delay(ms(400)),
             length: ms(10_000),
@@ -277,10 +277,10 @@ fn a_fault_without_its_target_or_with_a_zero_count_is_refused() {
     };
     for effect in [
         stop(9, Stop::Crash, None),
-        Effect::Brokers(Target::List(vec![]), BrokerFault::Heartbeat),
-        Effect::Brokers(1.into(), BrokerFault::LagTimeout(0)),
-        Effect::Partition((0, 1), PartitionAction::DeleteRecords),
-        Effect::Mirror {
+        FaultEffect::Brokers(Target::List(vec![]), BrokerFault::Heartbeat),
+        FaultEffect::Brokers(1.into(), BrokerFault::LagTimeout(0)),
+        FaultEffect::Partition((0, 1), PartitionAction::DeleteRecords),
+        FaultEffect::Mirror {
             mirror: 0,
             how: MirrorStop::Crash,
             restart_after: ms(5),
@@ -291,7 +291,7 @@ fn a_fault_without_its_target_or_with_a_zero_count_is_refused() {
             "{effect:?}"
         );
     }
-    let loss = |one_in| Effect::Links {
+    let loss = |one_in| FaultEffect::Links {
         links: LinkSet::Connections(None, None),
         how: Impairment::Loss(one_in),
         length: ms(5),

@@ -15,7 +15,7 @@ fn burst(at: u64, records: u32) -> Arrivals {
 }
 
 /// Returns the first sampling time at which a replica had reached `leo`.
-fn held_at(log: &Log, replica: usize, leo: i64) -> u64 {
+fn held_at(log: &EventLog, replica: usize, leo: i64) -> u64 {
     log.samples
         .iter()
         .find(|sample| sample.held[replica] >= leo)

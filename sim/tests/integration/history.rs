@@ -3,11 +3,11 @@
 use isrlab_protocol::client::Shortage;
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
-use isrlab_protocol::{Acks, History, Offset, ProduceError, TermId};
+use isrlab_protocol::{Acks, History, Offset, ProduceError, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream,
+    PartitionIndex, PartitionStatus, RecordEvent, Removal, Replica, Span, Stream,
 };
 use isrlab_sim::history::*;
 
@@ -16,7 +16,7 @@ use crate::common::*;
 /// A history of one partition on brokers 1 to 3 with `min.insync.replicas=2`. Broker 1 leads at first.
 struct Script {
     checker: HistoryChecker,
-    terms: History,
+    stints: History,
     now: SimTime,
     sent: [u64; 2],
     epoch: i32,
@@ -32,12 +32,12 @@ fn replica(broker: i32) -> Replica {
 }
 
 impl Script {
-    /// Producer 0 is idempotent and has acks=all; producer 1 has acks=1. Returns the first term, too.
-    fn new() -> (Self, TermId) {
+    /// Producer 0 is idempotent and has acks=all; producer 1 has acks=1. Returns the first stint, too.
+    fn new() -> (Self, StintId) {
         Script::with_observed_commits(true)
     }
 
-    fn with_observed_commits(observes_commits: bool) -> (Self, TermId) {
+    fn with_observed_commits(observes_commits: bool) -> (Self, StintId) {
         let producer = |acks| ProducerInfo {
             mirror_sources: Default::default(),
             partitions: 0..1,
@@ -45,7 +45,7 @@ impl Script {
             is_idempotent: acks == Acks::All,
             linger: ms(0),
             retry_time: ms(120_000),
-            deadline: Some(Deadline {
+            deadline: Some(DeliveryLimits {
                 delivery_timeout: ms(120_000),
                 max_block: ms(60_000),
             }),
@@ -65,14 +65,14 @@ impl Script {
         });
         let mut script = Script {
             checker,
-            terms: History::default(),
+            stints: History::default(),
             now: SimTime::ZERO,
             sent: [0; 2],
             epoch: 0,
             leader: 1,
         };
-        let term = script.elect(1, false);
-        (script, term)
+        let stint = script.elect(1, false);
+        (script, stint)
     }
 
     fn event(&mut self, event: impl Into<Event<'static>>) {
@@ -80,11 +80,11 @@ impl Script {
         self.checker.event(self.now, &event.into());
     }
 
-    fn elect(&mut self, broker: i32, is_unclean: bool) -> TermId {
+    fn elect(&mut self, broker: i32, is_unclean: bool) -> StintId {
         self.elect_by(broker, is_unclean, None)
     }
 
-    fn elect_by(&mut self, broker: i32, unclean: bool, defect: Option<Defect>) -> TermId {
+    fn elect_by(&mut self, broker: i32, unclean: bool, defect: Option<Defect>) -> StintId {
         self.choose(broker, unclean, defect);
         self.lead(broker)
     }
@@ -101,7 +101,7 @@ impl Script {
         }));
     }
 
-    fn lead(&mut self, broker: i32) -> TermId {
+    fn lead(&mut self, broker: i32) -> StintId {
         self.leader = broker;
         self.event(Change::Role(LocalRoleChange {
             broker,
@@ -109,7 +109,7 @@ impl Script {
             leader_epoch: self.epoch,
             ..LocalRoleChange::default()
         }));
-        self.terms.begin(TermId::EMPTY, 0, self.epoch)
+        self.stints.begin(StintId::EMPTY, 0, self.epoch)
     }
 
     fn send(&mut self, producer: u32) -> Batch {
@@ -130,9 +130,9 @@ impl Script {
     }
 
     /// The first of `brokers` appends the batch at an offset, and the others copy it.
-    fn append(&mut self, batch: Batch, term: TermId, offset: Offset, brokers: &[i32]) -> Span {
+    fn append(&mut self, batch: Batch, stint: StintId, offset: Offset, brokers: &[i32]) -> Span {
         let span = Span {
-            term,
+            stint,
             start: offset,
             end: offset + 1,
         };
@@ -150,9 +150,9 @@ impl Script {
         span
     }
 
-    fn write(&mut self, producer: u32, term: TermId, offset: Offset, brokers: &[i32]) -> Span {
+    fn write(&mut self, producer: u32, stint: StintId, offset: Offset, brokers: &[i32]) -> Span {
         let batch = self.send(producer);
-        let span = self.append(batch, term, offset, brokers);
+        let span = self.append(batch, stint, offset, brokers);
         self.event(RecordEvent::Acknowledged { batch, retries: 0 });
         span
     }
@@ -204,7 +204,7 @@ impl Script {
 
 #[test]
 fn a_loss_is_allowed_only_by_the_three_rules() {
-    let lost = |cause, allowed_by| vec![(Property::AcknowledgedIsKept, cause, allowed_by)];
+    let lost = |cause, allowed_by| vec![(Property::CommittedIsKept, cause, allowed_by)];
     type Steps = fn(&mut Script);
     let cases: [(Steps, _); 7] = [
         (|script| _ = script.elect(2, false), vec![]),
@@ -250,8 +250,8 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
         ),
     ];
     for (number, (steps, expected)) in cases.into_iter().enumerate() {
-        let (mut script, term) = Script::new();
-        script.write(0, term, 0, &[1, 2]);
+        let (mut script, stint) = Script::new();
+        script.write(0, stint, 0, &[1, 2]);
         steps(&mut script);
         assert_eq!(script.violations(), expected, "case {number}");
     }
@@ -263,13 +263,13 @@ fn an_election_excuses_a_late_truncation_only_if_a_former_leader_lacked_the_reco
         (3, Cause::UncleanElection, Some(Allowance::UncleanElection)),
         (1, Cause::Unknown, None),
     ] {
-        let (mut script, term) = Script::new();
-        script.write(0, term, 0, &[1, 2]);
+        let (mut script, stint) = Script::new();
+        script.write(0, stint, 0, &[1, 2]);
         script.elect(former, true);
         script.choose(2, true, None);
         script.remove(2, Removal::Truncation(None));
         script.lead(2);
-        let expected = (Property::AcknowledgedIsKept, cause, allowed_by);
+        let expected = (Property::CommittedIsKept, cause, allowed_by);
         assert_eq!(script.violations(), [expected]);
     }
 }
@@ -281,8 +281,8 @@ fn destroyed_copies_allow_a_loss_but_do_not_explain_it_if_a_replica_was_intact()
         (true, 2, Cause::Unknown),
         (false, 3, Cause::Unknown),
     ] {
-        let (mut script, term) = Script::new();
-        script.write(0, term, 0, if exists { &[1, 2, 3] } else { &[1, 2] });
+        let (mut script, stint) = Script::new();
+        script.write(0, stint, 0, if exists { &[1, 2, 3] } else { &[1, 2] });
         script.event(Evidence::IntactReplica {
             partition: PartitionIndex(0),
             exists,
@@ -293,7 +293,7 @@ fn destroyed_copies_allow_a_loss_but_do_not_explain_it_if_a_replica_was_intact()
         let allowed = Some(Allowance::DestroyedCopies(2));
         assert_eq!(
             script.violations(),
-            [(Property::AcknowledgedIsKept, cause, allowed)]
+            [(Property::CommittedIsKept, cause, allowed)]
         );
     }
 }
@@ -308,15 +308,15 @@ fn a_reassignment_is_blamed_only_for_a_forbidden_loss_before_the_isr_recovers() 
         (false, &[1, 2], Cause::DiskLoss, allowed),
         (false, &[], Cause::Unknown, None),
     ] {
-        let (mut script, term) = Script::new();
-        script.write(0, term, 0, &[1, 2]);
+        let (mut script, stint) = Script::new();
+        script.write(0, stint, 0, &[1, 2]);
         script.event(Evidence::ReassignedBelowMinIsr {
             partition: PartitionIndex(0),
         });
-        let status = Status {
+        let status = PartitionStatus {
             replication_factor: 3,
             is_under_min_isr: !recovers,
-            ..Status::default()
+            ..PartitionStatus::default()
         };
         let partition = PartitionIndex(0);
         script.event(Evidence::StatusChanged { partition, status });
@@ -324,16 +324,16 @@ fn a_reassignment_is_blamed_only_for_a_forbidden_loss_before_the_isr_recovers() 
             script.remove(broker, Removal::DiskLoss);
         }
         script.elect(lost_disks.last().copied().unwrap_or(3), false);
-        let expected = (Property::AcknowledgedIsKept, cause, allowed_by);
+        let expected = (Property::CommittedIsKept, cause, allowed_by);
         assert_eq!(script.violations(), [expected], "{recovers} {lost_disks:?}");
     }
 }
 
 #[test]
 fn a_cause_is_named_only_for_the_records_that_it_affected() {
-    let (mut script, term) = Script::new();
-    let first = script.write(0, term, 0, &[1, 2]);
-    script.write(0, term, 1, &[1, 2]);
+    let (mut script, stint) = Script::new();
+    let first = script.write(0, stint, 0, &[1, 2]);
+    script.write(0, stint, 1, &[1, 2]);
     script.event(Evidence::AssumedReplicated {
         replica: replica(3),
         span: first,
@@ -345,7 +345,7 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
         span: first,
     });
     script.elect(3, false);
-    let (kept, read) = (Property::AcknowledgedIsKept, Property::ReadIsKept);
+    let (kept, read) = (Property::CommittedIsKept, Property::ReadConsistent);
     assert_eq!(
         script.violations(),
         [
@@ -363,11 +363,11 @@ fn idempotent_records_are_appended_once_and_in_order() {
         ([1, 0], Property::NoReordering),
     ] {
         for producer in [0, 1] {
-            let (mut script, term) = Script::new();
+            let (mut script, stint) = Script::new();
             let batches = [script.send(producer), script.send(producer)];
             (0..)
                 .zip(order)
-                .for_each(|(offset, batch)| _ = script.append(batches[batch], term, offset, &[1]));
+                .for_each(|(offset, batch)| _ = script.append(batches[batch], stint, offset, &[1]));
             assert_eq!(
                 script.violations(),
                 (producer == 0)
@@ -387,35 +387,35 @@ fn a_new_producer_epoch_explains_only_duplicates_of_its_batches() {
         ([0, 0], 1, Property::NoDuplicates, Cause::Unknown),
         ([1, 0], 0, Property::NoReordering, Cause::Unknown),
     ] {
-        let (mut script, term) = Script::new();
+        let (mut script, stint) = Script::new();
         let batches = [script.send(0), script.send(0)];
-        script.append(batches[order[0]], term, 0, &[1]);
+        script.append(batches[order[0]], stint, 0, &[1]);
         let batch = batches[renumbered];
         script.event(Evidence::Renumbered { batch });
-        script.append(batches[order[1]], term, 1, &[1]);
+        script.append(batches[order[1]], stint, 1, &[1]);
         assert_eq!(script.violations(), [(property, cause, None)]);
     }
 }
 
 #[test]
 fn the_producer_is_not_blamed_if_a_leader_did_not_recognise_a_retry() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     let (batch, cause) = (script.send(0), Cause::Unknown);
-    script.append(batch, term, 0, &[1]);
+    script.append(batch, stint, 0, &[1]);
     script.event(Evidence::Evaluated {
         partition: PartitionIndex(0),
         property: Property::RetryIsRecognised,
         evaluation: false.into(),
     });
     script.event(Evidence::Renumbered { batch });
-    script.append(batch, term, 1, &[1]);
+    script.append(batch, stint, 1, &[1]);
     let duplicate = (Property::NoDuplicates, cause, None);
     assert_eq!(script.violations()[1], duplicate);
 }
 
 #[test]
 fn a_record_is_overdue_after_its_delivery_timeout_with_or_without_an_outcome() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     let batch = script.send(0);
     let result = |script: &Script| {
         let findings = script.checker.finish(script.now);
@@ -429,22 +429,22 @@ fn a_record_is_overdue_after_its_delivery_timeout_with_or_without_an_outcome() {
     script.now += ms(20_000);
     assert_eq!(result(&script), Some(false.into()));
 
-    script.append(batch, term, 0, &[1, 2, 3]);
+    script.append(batch, stint, 0, &[1, 2, 3]);
     script.event(RecordEvent::Acknowledged { batch, retries: 1 });
     assert_eq!(result(&script), Some(false.into()));
 }
 
 #[test]
 fn each_duplicate_needs_its_own_renumbering() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     let batch = script.send(0);
-    script.append(batch, term, 0, &[1]);
+    script.append(batch, stint, 0, &[1]);
     script.event(Evidence::LeaderEpochFell {
         stream: batch.stream,
     });
     script.event(Evidence::Renumbered { batch });
-    script.append(batch, term, 1, &[1]);
-    script.append(batch, term, 2, &[1]);
+    script.append(batch, stint, 1, &[1]);
+    script.append(batch, stint, 2, &[1]);
     let causes = [Cause::Defect(Defect::RebootstrapDuplicates), Cause::Unknown];
     assert_eq!(
         script.violations(),
@@ -454,11 +454,11 @@ fn each_duplicate_needs_its_own_renumbering() {
 
 #[test]
 fn a_lost_disk_does_not_explain_a_record_that_was_never_replicated() {
-    let (mut script, term) = Script::new();
-    script.write(0, term, 0, &[1]);
+    let (mut script, stint) = Script::new();
+    script.write(0, stint, 0, &[1]);
     script.remove(1, Removal::DiskLoss);
     script.elect(2, false);
-    let expected = (Property::AcknowledgedIsKept, Cause::Unknown, None);
+    let expected = (Property::CommittedIsKept, Cause::Unknown, None);
     assert_eq!(script.violations(), [expected]);
 }
 
@@ -472,13 +472,13 @@ fn an_unchecked_sequence_explains_only_earlier_batches_in_the_same_log() {
         (&[1, 2], &[1], Property::NoDuplicates, Cause::Unknown),
         (&[1], &[2, 0], Property::NoReordering, Cause::Unknown),
     ] {
-        let (mut script, term) = Script::new();
+        let (mut script, stint) = Script::new();
         let batches = [0; 4].map(|producer| script.send(producer));
-        script.append(batches[1], term, 0, brokers);
+        script.append(batches[1], stint, 0, brokers);
         script.event(Evidence::SequenceUnchecked { batch: batches[1] });
-        let term = script.elect(2, false);
+        let stint = script.elect(2, false);
         for (offset, &batch) in (brokers.len() as Offset - 1..).zip(order) {
-            script.append(batches[batch], term, offset, &[2]);
+            script.append(batches[batch], stint, offset, &[2]);
         }
         assert_eq!(script.violations(), [(property, cause, None)]);
     }
@@ -486,45 +486,45 @@ fn an_unchecked_sequence_explains_only_earlier_batches_in_the_same_log() {
 
 #[test]
 fn logs_that_differ_below_both_high_watermarks_are_found() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     let unacknowledged = script.send(0);
-    script.append(unacknowledged, term, 0, &[1]);
-    let term = script.elect(2, false);
-    script.write(0, term, 0, &[2, 3]);
+    script.append(unacknowledged, stint, 0, &[1]);
+    let stint = script.elect(2, false);
+    script.write(0, stint, 0, &[2, 3]);
     script.set_high_watermark(2, 1);
     assert_eq!(script.violations(), []);
     script.set_high_watermark(1, 1);
     script.remove(1, Removal::Truncation(None));
     assert_eq!(
         script.violations(),
-        [(Property::LogsAgree, Cause::Unknown, None)]
+        [(Property::NoDivergence, Cause::Unknown, None)]
     );
 }
 
 #[test]
 fn a_divergence_under_a_stale_checkpoint_is_allowed_if_the_earlier_loss_was() {
     for (is_unclean, defect) in [(true, None), (true, Some(Defect::Kafka1211)), (false, None)] {
-        let (mut script, term) = Script::new();
-        script.write(0, term, 0, &[1]);
+        let (mut script, stint) = Script::new();
+        script.write(0, stint, 0, &[1]);
         script.set_high_watermark(1, 1);
         // Broker 1 replaces the committed record, but its checkpoint still covers that offset.
-        let term = script.elect(2, is_unclean);
+        let stint = script.elect(2, is_unclean);
         script.remove(1, Removal::Truncation(None));
         let unacknowledged = script.send(0);
-        script.append(unacknowledged, term, 0, &[2, 1]);
+        script.append(unacknowledged, stint, 0, &[2, 1]);
         script.event(Evidence::StaleCheckpoint {
             replica: replica(1),
             offset: 1,
         });
         script.set_high_watermark(1, 1);
-        let term = script.elect_by(3, false, defect);
-        script.write(0, term, 0, &[3]);
+        let stint = script.elect_by(3, false, defect);
+        script.write(0, stint, 0, &[3]);
         script.set_high_watermark(3, 1);
         script.remove(1, Removal::Truncation(None));
         let found = script.violations();
         let fails = found
             .iter()
-            .any(|violation| violation.0 == Property::LogsAgree && violation.2.is_none());
+            .any(|violation| violation.0 == Property::NoDivergence && violation.2.is_none());
         assert_eq!(fails, !is_unclean, "{found:?}");
     }
 }
@@ -536,9 +536,9 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::StatusChanged {
             partition: PartitionIndex(0),
-            status: Status {
+            status: PartitionStatus {
                 missing_replicas: 1,
-                ..Status::default()
+                ..PartitionStatus::default()
             },
         });
         let mut events = std::collections::BTreeMap::from([(end_ms, Evidence::DisturbanceEnded)]);
@@ -578,7 +578,7 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
 
 #[test]
 fn a_limit_excuses_only_a_partition_that_waits_for_data() {
-    let recovery = |status: Status| {
+    let recovery = |status: PartitionStatus| {
         let (mut script, _) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::StatusChanged {
@@ -597,20 +597,20 @@ fn a_limit_excuses_only_a_partition_that_waits_for_data() {
             .set_at_capacity(PartitionIndex(0), Some(at_ms(99_000)));
         script.checker.finish(at_ms(100_000)).recovery
     };
-    let moving = |backlog| Status {
+    let moving = |backlog| PartitionStatus {
         reassignment_backlog: Some(backlog),
-        ..Status::default()
+        ..PartitionStatus::default()
     };
     assert_eq!(recovery(moving(1)), Recovery::AtCapacity);
     assert_eq!(recovery(moving(0)), Recovery::Violated);
-    let leaderless = Status {
+    let leaderless = PartitionStatus {
         is_leaderless: true,
-        ..Status::default()
+        ..PartitionStatus::default()
     };
     assert_eq!(recovery(leaderless), Recovery::Violated);
-    let offline = Status {
+    let offline = PartitionStatus {
         is_offline: true,
-        ..Status::default()
+        ..PartitionStatus::default()
     };
     assert_eq!(recovery(offline), Recovery::Violated);
 }
@@ -622,9 +622,9 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::StatusChanged {
             partition: PartitionIndex(0),
-            status: Status {
+            status: PartitionStatus {
                 missing_replicas: 1,
-                ..Status::default()
+                ..PartitionStatus::default()
             },
         });
         script.now = at_ms(fault_end_ms);
@@ -659,7 +659,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
             10_000,
             Some(Evidence::StatusChanged {
                 partition: PartitionIndex(0),
-                status: Status::default()
+                status: PartitionStatus::default()
             })
         ),
         Recovery::Held
@@ -682,7 +682,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
                     })
                 })
             },
-            Property::HistoryIsConsistent,
+            Property::HistoryAddsUp,
         ),
         (
             |script, span| {
@@ -691,7 +691,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
                     span,
                 })
             },
-            Property::HistoryIsConsistent,
+            Property::HistoryAddsUp,
         ),
         (
             |script, span| {
@@ -700,7 +700,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
                     last: Some(span),
                 })
             },
-            Property::HistoryIsConsistent,
+            Property::HistoryAddsUp,
         ),
         (
             |script, _| {
@@ -708,12 +708,12 @@ fn a_history_that_contradicts_itself_is_a_bug() {
                     .checker
                     .event(SimTime::ZERO, &Evidence::DisturbanceBegan.into())
             },
-            Property::TimeMonotonic,
+            Property::TimeMovesForward,
         ),
     ];
     for (steps, property) in cases {
-        let (mut script, term) = Script::new();
-        let span = script.write(0, term, 0, &[1]);
+        let (mut script, stint) = Script::new();
+        let span = script.write(0, stint, 0, &[1]);
         steps(&mut script, span);
         assert_eq!(script.violations(), [(property, Cause::Unknown, None)]);
         assert!(property.is_self_check());
@@ -722,11 +722,11 @@ fn a_history_that_contradicts_itself_is_a_bug() {
 
 #[test]
 fn producers_with_different_acks_can_alternate_for_long() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     for offset in 0..12_000 {
         script.write(
             u32::from(offset % 7 == 3 || offset < 1_000),
-            term,
+            stint,
             offset,
             if offset < 1_003 { &[1, 2] } else { &[1] },
         );
@@ -747,13 +747,13 @@ fn producers_with_different_acks_can_alternate_for_long() {
 #[test]
 fn a_partition_has_recovered_only_if_it_commits_valid_records() {
     // The fault ends at 0 s, the quiet time is 60 s, and the run ends at 100 s.
-    let recovery = |offers_ms: &[u64], offer: &dyn Fn(&mut Script, TermId)| {
-        let (mut script, term) = Script::new();
+    let recovery = |offers_ms: &[u64], offer: &dyn Fn(&mut Script, StintId)| {
+        let (mut script, stint) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::DisturbanceEnded);
         for &at in offers_ms {
             script.now = at_ms(at);
-            offer(&mut script, term);
+            offer(&mut script, stint);
         }
         script.recovery()
     };
@@ -761,9 +761,10 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
     assert_eq!(recovery(&[39_000], &waits), Recovery::AwaitingCommit);
     assert_eq!(recovery(&[99_900], &waits), Recovery::Held);
 
-    let is_only_acknowledged = |script: &mut Script, term| _ = script.write(1, term, 0, &[1, 2, 3]);
-    let is_committed = |script: &mut Script, term| {
-        is_only_acknowledged(script, term);
+    let is_only_acknowledged =
+        |script: &mut Script, stint| _ = script.write(1, stint, 0, &[1, 2, 3]);
+    let is_committed = |script: &mut Script, stint| {
+        is_only_acknowledged(script, stint);
         script.set_high_watermark(1, 1);
     };
     assert_eq!(
@@ -805,7 +806,7 @@ fn a_partition_has_recovered_only_if_it_commits_valid_records() {
 fn only_its_own_write_ends_the_refusals_of_a_producer() {
     // Producer 0 is refused at 10 s and at `last_ms`. The quiet time is 60 s. `writer` commits a record after each refusal.
     let recovery = |error, last_ms, writer| {
-        let (mut script, term) = Script::new();
+        let (mut script, stint) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::DisturbanceEnded);
 
@@ -818,7 +819,7 @@ fn only_its_own_write_ends_the_refusals_of_a_producer() {
                 error: Some(error),
                 age_ns: 0,
             });
-            script.write(writer, term, offset, &[1, 2, 3]);
+            script.write(writer, stint, offset, &[1, 2, 3]);
             script.set_high_watermark(1, offset + 1);
         }
         script.recovery()
@@ -842,11 +843,11 @@ fn only_its_own_write_ends_the_refusals_of_a_producer() {
 fn a_high_watermark_over_committed_records_shows_no_recovery() {
     // Broker 1 commits offset 0, and never offset 1. At 90 s, the high watermark of `broker` rises from 0 to 1.
     let recovery = |broker| {
-        let (mut script, term) = Script::new();
+        let (mut script, stint) = Script::new();
         script.event(Evidence::DisturbanceBegan);
-        script.write(1, term, 0, &[1, 2, 3]);
+        script.write(1, stint, 0, &[1, 2, 3]);
         script.set_high_watermark(1, 1);
-        script.write(1, term, 1, &[1]);
+        script.write(1, stint, 1, &[1]);
         script.event(Evidence::DisturbanceEnded);
         script.now = at_ms(90_000);
         script.set_high_watermark(broker, 0);
@@ -858,32 +859,32 @@ fn a_high_watermark_over_committed_records_shows_no_recovery() {
 
 #[test]
 fn a_lost_record_shows_neither_a_recovery_nor_a_stall() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     script.event(Evidence::DisturbanceBegan);
-    script.write(1, term, 0, &[1, 2, 3]);
-    script.write(1, term, 1, &[1]);
+    script.write(1, stint, 0, &[1, 2, 3]);
+    script.write(1, stint, 1, &[1]);
     script.set_high_watermark(1, 1);
-    let term = script.elect(2, false);
+    let stint = script.elect(2, false);
     script.set_high_watermark(2, 1);
     script.event(Evidence::DisturbanceEnded);
     assert_eq!(script.recovery(), Recovery::AwaitingCommit);
 
     // This record has waited for 2 s, and not since the last commit.
     script.now = at_ms(98_000);
-    script.write(1, term, 1, &[2]);
+    script.write(1, stint, 1, &[2]);
     assert_eq!(script.recovery(), Recovery::AwaitingCommit);
 }
 
 #[test]
 fn only_a_commit_outweighs_a_lost_record() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     script.event(Evidence::DisturbanceBegan);
-    script.write(1, term, 0, &[1]);
-    let term = script.elect(2, false);
+    script.write(1, stint, 0, &[1]);
+    let stint = script.elect(2, false);
     script.event(Evidence::DisturbanceEnded);
     // This record is not late when the run ends.
     script.now = at_ms(99_800);
-    script.write(1, term, 0, &[2, 3]);
+    script.write(1, stint, 0, &[2, 3]);
     assert_eq!(script.recovery(), Recovery::AwaitingCommit);
 
     script.set_high_watermark(2, 1);
@@ -892,8 +893,8 @@ fn only_a_commit_outweighs_a_lost_record() {
 
 #[test]
 fn a_record_waits_until_a_leader_has_it_below_its_high_watermark() {
-    let (mut script, term) = Script::new();
-    script.write(1, term, 0, &[1, 2]);
+    let (mut script, stint) = Script::new();
+    script.write(1, stint, 0, &[1, 2]);
     script.now = at_ms(10_000);
     script.set_high_watermark(2, 1);
     assert_eq!(script.wait_max_s(), 100.0);
@@ -909,18 +910,18 @@ fn a_record_waits_until_a_leader_has_it_below_its_high_watermark() {
 fn a_record_waits_for_a_late_copy_that_the_next_leader_has() {
     // The checker merges long lists of uncommitted records.
     for later_records in [0, 5_000] {
-        let (mut script, old_term) = Script::new();
-        let term = script.elect(2, false);
-        script.write(1, term, 0, &[2]);
+        let (mut script, old_stint) = Script::new();
+        let stint = script.elect(2, false);
+        script.write(1, stint, 0, &[2]);
         let batch = script.send(1);
         script.time_out(batch);
-        script.append(batch, term, 1, &[2]);
+        script.append(batch, stint, 1, &[2]);
         script.event(RecordEvent::Acknowledged { batch, retries: 1 });
         for index in 0..later_records {
-            script.write(1, term, 2 + index, &[2]);
+            script.write(1, stint, 2 + index, &[2]);
         }
         // The old leader wakes from a pause, and reads the first attempt.
-        script.append(batch, old_term, 0, &[1]);
+        script.append(batch, old_stint, 0, &[1]);
         script.now = at_ms(30_000);
         script.elect(1, false);
         script.now = at_ms(50_000);
@@ -933,11 +934,11 @@ fn a_record_waits_for_a_late_copy_that_the_next_leader_has() {
 fn a_record_that_survives_waits_although_later_ones_are_lost() {
     // The checker merges long lists of uncommitted records.
     for lost_records in [1, 5_000] {
-        let (mut script, term) = Script::new();
-        script.write(1, term, 0, &[1, 2]);
-        script.write(1, term, 1, &[1, 2]);
+        let (mut script, stint) = Script::new();
+        script.write(1, stint, 0, &[1, 2]);
+        script.write(1, stint, 1, &[1, 2]);
         for index in 0..lost_records {
-            script.write(1, term, 2 + index, &[1]);
+            script.write(1, stint, 2 + index, &[1]);
         }
         script.set_high_watermark(1, 1);
         script.now = at_ms(30_000);
@@ -950,14 +951,14 @@ fn a_record_that_survives_waits_although_later_ones_are_lost() {
 
 #[test]
 fn lost_records_start_a_series_although_others_of_their_burst_survive() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     for offset in 0..4096 {
         script.now = SimTime::ZERO;
-        script.write(1, term, offset, if offset == 0 { &[1, 2] } else { &[1] });
+        script.write(1, stint, offset, if offset == 0 { &[1, 2] } else { &[1] });
     }
     // This record makes the checker merge the burst.
     script.now = at_ms(20_000);
-    script.write(1, term, 4096, &[1]);
+    script.write(1, stint, 4096, &[1]);
     script.elect(2, false);
     script.set_high_watermark(2, 1);
     let batch = script.send(1);
@@ -973,7 +974,7 @@ fn lost_records_start_a_series_although_others_of_their_burst_survive() {
 
 #[test]
 fn a_part_of_a_split_batch_waits_although_another_has_failed() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     let parts = [script.send(1), script.send(1)];
     script.time_out(Batch {
         records: 2,
@@ -985,7 +986,7 @@ fn a_part_of_a_split_batch_waits_although_another_has_failed() {
         error: None,
         age_ns: 0,
     });
-    script.append(parts[1], term, 0, &[1, 2]);
+    script.append(parts[1], stint, 0, &[1, 2]);
     script.event(RecordEvent::Acknowledged {
         batch: parts[1],
         retries: 1,
@@ -1000,11 +1001,11 @@ fn a_part_of_a_split_batch_waits_although_another_has_failed() {
 #[test]
 fn a_recent_commit_outweighs_a_refused_record() {
     let recovery = |commit_ms| {
-        let (mut script, term) = Script::new();
+        let (mut script, stint) = Script::new();
         script.event(Evidence::DisturbanceBegan);
         script.event(Evidence::DisturbanceEnded);
         script.now = at_ms(commit_ms);
-        script.write(0, term, 0, &[1, 2, 3]);
+        script.write(0, stint, 0, &[1, 2, 3]);
         script.set_high_watermark(1, 1);
         let stream = Stream {
             producer: 0,
@@ -1024,10 +1025,10 @@ fn a_recent_commit_outweighs_a_refused_record() {
 
 #[test]
 fn a_lost_response_to_a_committed_record_hides_no_recovery() {
-    let (mut script, term) = Script::new();
+    let (mut script, stint) = Script::new();
     script.event(Evidence::DisturbanceBegan);
     let batch = script.send(0);
-    script.append(batch, term, 0, &[1, 2, 3]);
+    script.append(batch, stint, 0, &[1, 2, 3]);
     script.set_high_watermark(1, 1);
     script.event(RecordEvent::AttemptFailed {
         batch,
@@ -1042,9 +1043,9 @@ fn a_lost_response_to_a_committed_record_hides_no_recovery() {
 
 #[test]
 fn in_a_real_run_only_an_acknowledgement_shows_recovery() {
-    let (mut script, term) = Script::with_observed_commits(false);
+    let (mut script, stint) = Script::with_observed_commits(false);
     script.event(Evidence::DisturbanceBegan);
-    script.write(0, term, 0, &[1, 2, 3]);
+    script.write(0, stint, 0, &[1, 2, 3]);
     script.event(Evidence::DisturbanceEnded);
     let batch = script.send(0);
     // The high watermarks are read only at the end.
@@ -1052,7 +1053,7 @@ fn in_a_real_run_only_an_acknowledgement_shows_recovery() {
     script.set_high_watermark(1, 1);
     assert_eq!(script.recovery(), Recovery::AwaitingCommit);
 
-    script.append(batch, term, 1, &[1, 2, 3]);
+    script.append(batch, stint, 1, &[1, 2, 3]);
     script.event(RecordEvent::Acknowledged { batch, retries: 0 });
     assert_eq!(script.recovery(), Recovery::Held);
 }

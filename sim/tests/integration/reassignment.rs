@@ -108,7 +108,7 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
             named_fault(
                 "stalled",
                 10_000,
-                Effect::Links {
+                FaultEffect::Links {
                     links: link,
                     how: Impairment::Stall,
                     length: ms(30_000),

@@ -5,7 +5,7 @@ use isrlab_protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRule
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Observer};
 use isrlab_sim::spec::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::spec::{ClusterSpec, Effect, Impairment, LinkSet, LinkSpec, Node};
+use isrlab_sim::spec::{ClusterSpec, FaultEffect, Impairment, LinkSet, LinkSpec, Node};
 use isrlab_sim::summary::RunSummary;
 
 use crate::common::{count_of, elect, every_ms, ms, named_fault, observe, one_partition};
@@ -234,7 +234,7 @@ fn lost_responses(max_in_flight: u32) -> ClusterSpec {
     spec.faults.push(named_fault(
         "stall",
         1_000,
-        Effect::Links {
+        FaultEffect::Links {
             links: LinkSet::Connections(Some(Node::Client("p".into())), None),
             how: Impairment::Stall,
             length: SimDuration::from_secs(2),

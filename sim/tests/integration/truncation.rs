@@ -56,7 +56,7 @@ fn cluster(replicas: i32, seconds: u64) -> ClusterSpec {
     spec
 }
 
-fn fault(at: u64, effect: Effect) -> FaultSpec {
+fn fault(at: u64, effect: FaultEffect) -> FaultSpec {
     named_fault(&format!("at {at}"), at, effect)
 }
 

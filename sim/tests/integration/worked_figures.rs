@@ -35,7 +35,7 @@ fn spec(case: &Case) -> ClusterSpec {
     spec
 }
 
-fn run_case(case: &Case) -> (Log, RunSummary) {
+fn run_case(case: &Case) -> (EventLog, RunSummary) {
     run(&spec(case), 1, 0)
 }
 

@@ -10,7 +10,7 @@ use itertools::Itertools;
 use serde_json::json;
 
 use super::{list, to_values};
-use crate::recording::{Observed, RecordedEvent, Values};
+use crate::recording::{Observed, RecordedEvent, ResultValues};
 
 /// The state of one partition during a [`Replay`].
 struct Partition {
@@ -34,7 +34,7 @@ struct Times {
 }
 
 /// Returns all results of a run. Events of the warm-up change the state, but are not counted.
-pub fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> Values {
+pub fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> ResultValues {
     let mut values = observed.values.clone();
     let Some(events) = &observed.events else {
         return values;
@@ -149,7 +149,7 @@ impl Replay {
     }
 
     /// Returns the values that are meaningful for this kind of cluster.
-    fn values(&self, spec: &ClusterSpec) -> Values {
+    fn values(&self, spec: &ClusterSpec) -> ResultValues {
         let mut leaders = Vec::new();
         let mut isrs = Vec::new();
         let mut removed = Vec::new();

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{list, to_values};
 use crate::limits::{has_wide_reader, stored_records_to_read};
-use crate::recording::Values;
+use crate::recording::ResultValues;
 
 /// The throughput during an incident counts until this time. In the total, a backlog that is acknowledged later
 /// would hide it.
@@ -30,7 +30,7 @@ pub(crate) struct Delivery {
 }
 
 /// The last state of a mirror or share group in one partition, in records.
-pub(crate) struct Progress {
+pub(crate) struct LastLagState {
     pub processed: i64,
     pub lag: i64,
 }
@@ -61,7 +61,7 @@ pub(crate) struct Measurements {
     /// The number of records in each poll of a share group that returned any.
     pub polls: Vec<i64>,
     /// The progress in each partition, if a mirror or share group reads several.
-    pub progress: BTreeMap<usize, Progress>,
+    pub progress: BTreeMap<usize, LastLagState>,
     /// The records in a mirror's target.
     pub copies: u64,
     /// The copies of a record beyond its first one.
@@ -73,7 +73,7 @@ pub(crate) struct Measurements {
 
 impl Measurements {
     /// Returns the named values of the run. Some exist only for scenarios in which they mean something.
-    pub(crate) fn values(mut self, spec: &ClusterSpec, findings: &Findings) -> Values {
+    pub(crate) fn values(mut self, spec: &ClusterSpec, findings: &Findings) -> ResultValues {
         let Findings { records, reads, .. } = findings;
         let forbidden = findings.forbidden().map(|violation| violation.property);
         // A risk has no effect that a real run could agree or disagree with.

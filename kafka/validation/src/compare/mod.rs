@@ -2,7 +2,7 @@
 //!
 //! A [`Prediction`] is complete before it sees any result: it is made from the scenario and the [`Setup`] alone.
 //!
-//! Each named value of the real run gives one [`Row`]. A number *agrees* if it lies in the range of the simulated
+//! Each named value of the real run gives one [`PredictionRow`]. A number *agrees* if it lies in the range of the simulated
 //! seeds, widened by a margin of 15 %. For example, if the seeds give 100 to 200, then 85 to 230 agree. For a time,
 //! the margin is at least 1 s. A text agrees if some seed gives the same.
 //!
@@ -18,18 +18,18 @@ use std::sync::atomic::AtomicBool;
 
 pub use events::values;
 use isrlab_protocol::Profile;
-pub use isrlab_runner::Row;
+pub use isrlab_runner::PredictionRow;
 use isrlab_runner::parallel;
 use isrlab_scenarios::{RuleFile, Scenario};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::spec::{BrokerSpec, ClusterSpec, Effect, FailoverCause};
+use isrlab_sim::spec::{BrokerSpec, ClusterSpec, FailoverCause, FaultEffect};
 use serde_json::Value;
 
 use crate::Result;
 use crate::build::RealFix;
 use crate::faults::{at_fixed_times, start_times};
 use crate::network::adapt_to_harness;
-use crate::recording::{Observed, Setup, Startup, Values};
+use crate::recording::{Observed, ResultValues, Setup, Startup};
 
 /// A prediction simulates the seeds from 1 to this one.
 pub const SEEDS: usize = 50;
@@ -44,7 +44,7 @@ const TEXTS_MAX: usize = 3;
 pub struct Prediction {
     spec: ClusterSpec,
     warm_up_ms: i64,
-    runs: Vec<Values>,
+    runs: Vec<ResultValues>,
 }
 
 impl Prediction {
@@ -84,12 +84,12 @@ impl Prediction {
     }
 
     /// Returns the results of each seed, with the same names as [`values`].
-    pub fn seeds(&self) -> &[Values] {
+    pub fn seeds(&self) -> &[ResultValues] {
         &self.runs
     }
 
     /// Returns a row for each recorded result, sorted by name. An event that occurred in no run has none.
-    pub fn compare(&self, observed: &Observed) -> Vec<Row> {
+    pub fn compare(&self, observed: &Observed) -> Vec<PredictionRow> {
         let values = values(&self.spec, self.warm_up_ms, observed);
         let rows = values.iter().filter_map(|(name, real)| {
             let seeds: Vec<_> = self
@@ -155,7 +155,7 @@ fn set_startup(spec: &mut ClusterSpec, measured: Option<Startup>) {
     // A crashed controller cannot be back before its new process has started.
     let controller = SimDuration::from_millis(measured.unwrap_or_default().controller_ms);
     for fault in &mut spec.faults {
-        if let Effect::Controller(FailoverCause::Crash, outage) = &mut fault.effect {
+        if let FaultEffect::Controller(FailoverCause::Crash, outage) = &mut fault.effect {
             *outage = controller.max(*outage);
         }
     }
@@ -164,7 +164,12 @@ fn set_startup(spec: &mut ClusterSpec, measured: Option<Startup>) {
 /// Compares one real value with those of the `seeds`.
 ///
 /// `origin_of` returns the time in ms of the fault before a number. All numbers count from the origin of `real`.
-fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f64) -> Row {
+fn row(
+    name: &str,
+    real: &Value,
+    seeds: &[&Value],
+    origin_of: impl Fn(f64) -> f64,
+) -> PredictionRow {
     let mut numbers: Vec<_> = seeds.iter().filter_map(|value| value.as_f64()).collect();
     // If the real run lacks the event, the first seed that has it gives the origin.
     let example = real.as_f64().or(numbers.first().copied());
@@ -205,7 +210,7 @@ fn row(name: &str, real: &Value, seeds: &[&Value], origin_of: impl Fn(f64) -> f6
     if origin_ms > 0.0 {
         name += &format!(" after {} s", origin_ms / 1e3);
     }
-    Row {
+    PredictionRow {
         name,
         is_trivial: real_text == simulated && ["0", "none"].contains(&real_text.as_str()),
         real: real_text,
@@ -247,7 +252,7 @@ fn describe_width(numbers: &[f64], text_count: usize, origin_ms: f64) -> String 
 }
 
 /// Converts a JSON object into named values. Panics for any other JSON value.
-fn to_values(object: Value) -> Values {
+fn to_values(object: Value) -> ResultValues {
     serde_json::from_value(object).expect("it is an object")
 }
 

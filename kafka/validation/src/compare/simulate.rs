@@ -19,9 +19,9 @@ use isrlab_sim::summary::ReadAt;
 use isrlab_sim::{RunOptions, Simulation};
 
 use super::events;
-use super::measurements::{Delivery, Measurements, Progress, Rejection};
+use super::measurements::{Delivery, LastLagState, Measurements, Rejection};
 use crate::limits::{has_share_group_or_mirror, has_wide_reader};
-use crate::recording::{self, Observed, Values};
+use crate::recording::{self, Observed, ResultValues};
 use crate::{Error, Result};
 
 /// A producer does not retry after these errors.
@@ -37,7 +37,7 @@ pub(super) fn run(
     warm_up_ms: i64,
     seed: u64,
     stop: &AtomicBool,
-) -> Result<Option<Values>> {
+) -> Result<Option<ResultValues>> {
     let spec = &with_random_phases(spec, warm_up_ms, seed);
     let mut collector = Collector {
         end: spec.end_of_load(),
@@ -216,7 +216,7 @@ impl Collector {
                 let processed = sample.processed as i64;
                 measured
                     .progress
-                    .insert(partition.index(), Progress { processed, lag });
+                    .insert(partition.index(), LastLagState { processed, lag });
             }
             return;
         }

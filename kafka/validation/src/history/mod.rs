@@ -18,21 +18,21 @@ use std::ops::Range;
 
 use isrlab_protocol::log::History;
 use isrlab_protocol::profile::Defect;
-use isrlab_protocol::{Acks, Offset, ProduceError, TermId};
+use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    PartitionIndex, RecordEvent, Removal, Replica, Span, Status, Stream, Truncation,
+    PartitionIndex, PartitionStatus, RecordEvent, Removal, Replica, Span, Stream, Truncation,
 };
 use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker, Recovery};
-use isrlab_sim::spec::{Command, Effect, ManualElection};
+use isrlab_sim::spec::{FaultEffect, ManualElection, OperatorCommand};
 use itertools::{Itertools, chain};
 
 use crate::clients::{ClientEvent, ClientOutput};
-use crate::metadata::{LeaderStart, PartitionMetadata, PartitionState};
+use crate::metadata::{LeaderStart, PartitionMetadata, RecordedPartitionState};
 use crate::recording::RecordedAction;
 use crate::segments::FinalLog;
-use crate::{Action, Plan};
+use crate::{Action, RealRunPlan};
 
 /// The record key, which `Clients.java` makes unique. Records from before the scenario have negative keys.
 type Key = i64;
@@ -59,7 +59,7 @@ pub(crate) struct Observations<'a> {
 }
 
 /// Converts the observations into events, and returns what the history checker finds in them.
-pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
+pub(crate) fn check(plan: &RealRunPlan, run: &Observations<'_>) -> Findings {
     let Range { start, end } = run.window;
     let mut events = fault_events(plan, run);
     for partition in 0..run.metadata.len() {
@@ -112,7 +112,7 @@ enum Appends {
 /// needed if the cluster looks healthy, but its producers get no acknowledgements.
 ///
 /// Missing acknowledgements prove nothing: an overloaded producer times out on records that the leader still commits.
-fn judge_by_appends(plan: &Plan, run: &Observations<'_>, findings: &mut Findings) {
+fn judge_by_appends(plan: &RealRunPlan, run: &Observations<'_>, findings: &mut Findings) {
     let quiet_since = findings.quiet_since.unwrap_or_default();
     let quiet_since_ms = run.window.start + quiet_since.as_millis() as i64;
 
@@ -153,7 +153,7 @@ fn warm_up_reads(run: &Observations<'_>) -> u64 {
 
 /// Returns a CSV table of the lost and the duplicated records. A record is lost if it was acknowledged but is not in
 /// the last leader's final log. Each repetition of a record in that log is a duplicate.
-pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
+pub(crate) fn offsets(plan: &RealRunPlan, run: &Observations<'_>) -> String {
     let mut table = "partition,kind,offset,key,first_offset\n".to_owned();
     for partition in 0..run.metadata.len() {
         let history = PartitionHistory::new(plan, run, partition);
@@ -183,7 +183,7 @@ pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
 /// Returns the events about faults: when each fault begins and ends, when brokers stop and start, and when
 /// `min.insync.replicas` changes. The checker needs them to test recovery, and to know how many replicas must have a
 /// committed record.
-fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
+fn fault_events(plan: &RealRunPlan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
     let mut events = Vec::new();
     for fault in &plan.spec.faults {
         let time_ms = run.window.start + fault.schedule.at.as_millis() as i64;
@@ -198,7 +198,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
     let responses = run.clients.events("admin");
     for accepted in responses.filter(|response| response.detail.is_empty()) {
         let fault = &plan.spec.faults[accepted.number as usize];
-        if let Effect::Admin(Command::SetMinIsr(topic, value)) = fault.effect {
+        if let FaultEffect::Admin(OperatorCommand::SetMinIsr(topic, value)) = fault.effect {
             let partitions = PartitionIndex::enumerate(&plan.partitions)
                 .filter(|(_, (other, _))| *other == topic);
             events.extend(partitions.map(|(partition, _)| {
@@ -242,9 +242,9 @@ struct Sighting {
 }
 
 /// An event that can change the brokers' logs during a run.
-enum Step<'a> {
+enum LogChangeCause<'a> {
     /// The controller changed the partition from the first state to the second.
-    Changed(&'a PartitionState, &'a PartitionState),
+    Changed(&'a RecordedPartitionState, &'a RecordedPartitionState),
     /// A broker began to lead.
     Led(LeaderStart),
     /// The broker with this id lost its disk.
@@ -255,7 +255,7 @@ enum Step<'a> {
 
 /// Builds the events of one partition.
 struct PartitionHistory<'a> {
-    plan: &'a Plan,
+    plan: &'a RealRunPlan,
     run: &'a Observations<'a>,
     metadata: &'a PartitionMetadata,
     partition: PartitionIndex,
@@ -270,16 +270,16 @@ struct PartitionHistory<'a> {
     /// The different keys seen at each offset. The checker tells records at one offset apart by the leadership under
     /// which they were written, so the n-th key gets the n-th leadership id.
     keys_by_offset: BTreeMap<Offset, Vec<Key>>,
-    terms: Vec<TermId>,
-    /// Only creates the distinct ids in `terms`.
-    term_table: History,
+    stints: Vec<StintId>,
+    /// Only creates the distinct ids in `stints`.
+    stint_table: History,
     /// The brokers that are still eligible leader replicas (ELR, KIP-966), although a reassignment has removed them
     /// from the partition's replicas.
     removed_elr: BTreeSet<i32>,
 }
 
 impl<'a> PartitionHistory<'a> {
-    fn new(plan: &'a Plan, run: &'a Observations<'a>, partition: usize) -> Self {
+    fn new(plan: &'a RealRunPlan, run: &'a Observations<'a>, partition: usize) -> Self {
         let brokers = &plan.checker.partitions[partition].brokers;
         PartitionHistory {
             plan,
@@ -292,8 +292,8 @@ impl<'a> PartitionHistory<'a> {
             logs: brokers.iter().map(|&broker| (broker, Vec::new())).collect(),
             appended: BTreeSet::new(),
             keys_by_offset: BTreeMap::new(),
-            terms: Vec::new(),
-            term_table: History::default(),
+            stints: Vec::new(),
+            stint_table: History::default(),
             removed_elr: BTreeSet::new(),
         }
     }
@@ -565,14 +565,16 @@ impl<'a> PartitionHistory<'a> {
         } = self.metadata;
         let changes = states
             .array_windows()
-            .map(|[old, new]| (new.time_ms, Step::Changed(old, new)));
+            .map(|[old, new]| (new.time_ms, LogChangeCause::Changed(old, new)));
         let starts = leader_starts
             .iter()
-            .map(|start| (start.time_ms, Step::Led(*start)));
-        let losses = self.disk_losses().map(|(at, id)| (at, Step::DiskLost(id)));
+            .map(|start| (start.time_ms, LogChangeCause::Led(*start)));
+        let losses = self
+            .disk_losses()
+            .map(|(at, id)| (at, LogChangeCause::DiskLost(id)));
         let writes = dropped
             .iter()
-            .map(|copy| (self.held_at(copy), Step::Written(*copy)));
+            .map(|copy| (self.held_at(copy), LogChangeCause::Written(*copy)));
         // The sort is stable, so the steps of one millisecond keep this order.
         let steps = chain!(changes, starts, losses, writes).sorted_by_key(|(time_ms, _)| *time_ms);
 
@@ -585,11 +587,11 @@ impl<'a> PartitionHistory<'a> {
         for (time_ms, step) in steps {
             self.now = time_ms;
             match step {
-                Step::Changed(old, new) => {
+                LogChangeCause::Changed(old, new) => {
                     self.change(old, new);
                     state = new;
                 }
-                Step::Led(start) => {
+                LogChangeCause::Led(start) => {
                     // An unknown offset is `Offset::MAX`, which removes nothing.
                     self.truncate(start.broker, start.offset as usize, TRUNCATION);
                     self.emit(Change::Role(LocalRoleChange {
@@ -602,8 +604,8 @@ impl<'a> PartitionHistory<'a> {
                     }));
                     leader = std::cmp::max_by_key(leader, start, |start| start.epoch);
                 }
-                Step::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
-                Step::Written(copy) => self.write(copy, leader.broker, &state.isr),
+                LogChangeCause::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
+                LogChangeCause::Written(copy) => self.write(copy, leader.broker, &state.isr),
             }
         }
     }
@@ -657,7 +659,7 @@ impl<'a> PartitionHistory<'a> {
     }
 
     /// Applies a change by the controller to the logs, and reports it.
-    fn change(&mut self, old: &PartitionState, new: &PartitionState) {
+    fn change(&mut self, old: &RecordedPartitionState, new: &RecordedPartitionState) {
         // A replica that a leader adds to the ISR has that leader's log. The same change can end a reassignment.
         let keeps_or_retires = |id: &i32| new.leader == Some(*id) || !new.replicas.contains(id);
         if let Some(leader) = old.leader.filter(keeps_or_retires) {
@@ -681,7 +683,12 @@ impl<'a> PartitionHistory<'a> {
     }
 
     /// Reports an election, and whether it may lose records.
-    fn report_election(&mut self, leader: i32, old: &PartitionState, new: &PartitionState) {
+    fn report_election(
+        &mut self,
+        leader: i32,
+        old: &RecordedPartitionState,
+        new: &RecordedPartitionState,
+    ) {
         // The last change of a reassignment can add a new replica to the ISR and elect it in the same step. That
         // election is clean, although the new leader is not in the old ISR.
         let is_handover = old.leader.is_some_and(|id| !new.replicas.contains(&id))
@@ -719,7 +726,8 @@ impl<'a> PartitionHistory<'a> {
         let partition = self.plan.partitions[self.partition.index()];
         self.plan.spec.faults.iter().any(|fault| {
             let age_ms = self.now - self.run.window.start - fault.schedule.at.as_millis() as i64;
-            let Effect::Admin(Command::Elect(partitions, ManualElection::Unclean)) = &fault.effect
+            let FaultEffect::Admin(OperatorCommand::Elect(partitions, ManualElection::Unclean)) =
+                &fault.effect
             else {
                 return false;
             };
@@ -736,18 +744,18 @@ impl<'a> PartitionHistory<'a> {
     }
 
     /// Reports whether the partition lacks a leader or replicas, or is being reassigned.
-    fn report_status(&mut self, state: &PartitionState) {
+    fn report_status(&mut self, state: &RecordedPartitionState) {
         let replication_factor = state.replicas.len() - state.adding.len();
         let is_reassigning = !(state.adding.is_empty() && state.removing.is_empty());
         let outside_isr = state.replicas.len().saturating_sub(state.isr.len());
 
-        let status = Status {
+        let status = PartitionStatus {
             reassignment_backlog: is_reassigning.then_some(outside_isr as u8),
             replication_factor: replication_factor as u8,
             missing_replicas: replication_factor.saturating_sub(state.isr.len()) as u8,
             is_offline: state.leader.is_none(),
             is_leaderless: state.leader.is_none(),
-            ..Status::default()
+            ..PartitionStatus::default()
         };
         let partition = self.partition;
         self.emit(Evidence::StatusChanged { partition, status });
@@ -844,12 +852,13 @@ impl<'a> PartitionHistory<'a> {
                 keys.push(key);
                 keys.len() - 1
             });
-        if index == self.terms.len() {
+        if index == self.stints.len() {
             // Only a distinct id is needed, so the earlier log, the start offset and the leader epoch are dummy values.
-            self.terms.push(self.term_table.begin(TermId::EMPTY, 0, 0));
+            self.stints
+                .push(self.stint_table.begin(StintId::EMPTY, 0, 0));
         }
         Span {
-            term: self.terms[index],
+            stint: self.stints[index],
             start: offset,
             end: offset + 1,
         }

@@ -56,14 +56,14 @@ struct Case<'a> {
 }
 
 impl Case<'_> {
-    fn plan(&self) -> Plan {
+    fn plan(&self) -> RealRunPlan {
         let Case { settings, acks, .. } = self;
         let text = format!(
             "title = 't'\nduration = '50s'\nbrokers = 2\nsettings = {{ {settings} }}\nconsumer = [{{ name = 'c' }}]\n\
              topic = [{{ name = 't', replicas = [1, 2] }}]\nproducer = [{{ name = 'p', rate = '1/s', acks = '{acks}' }}]"
         );
         let scenario = Scenario::parse(&text, "t").unwrap();
-        Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap()
+        RealRunPlan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap()
     }
 
     /// Writes the log lines of the controller and of broker 2, and parses them.
@@ -271,7 +271,7 @@ fn a_record_that_moved_is_kept_but_its_read_is_lost() {
         logs: [&[-1, 0], &[-1, 0]],
         ..second_record_lost()
     };
-    assert_eq!(moved.violated(), [Property::ReadIsKept].into());
+    assert_eq!(moved.violated(), [Property::ReadConsistent].into());
 }
 
 #[test]
@@ -318,7 +318,7 @@ fn the_final_logs_show_duplicates_reordering_and_divergence() {
     );
     assert_eq!(
         with([&[-2, 0, 1], &[-1, 0, 1]]),
-        [Property::LogsAgree].into()
+        [Property::NoDivergence].into()
     );
 }
 

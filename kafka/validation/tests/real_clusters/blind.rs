@@ -5,12 +5,12 @@ use std::path::Path;
 
 use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, values};
-use isrlab_validation::recording::{Recording, Setup, Values};
-use isrlab_validation::{Plan, Version, read, write};
+use isrlab_validation::recording::{Recording, ResultValues, Setup};
+use isrlab_validation::{RealRunPlan, Version, read, write};
 use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
-use crate::recordings::{Run, assert_is_documented, folder, stored};
+use crate::recordings::{RecordedRun, assert_is_documented, folder, stored};
 
 const GROUP: &str = "twenty";
 const KAFKA: &str = "4.4.0";
@@ -28,7 +28,7 @@ fn scenarios() -> Vec<Scenario> {
 }
 
 /// Returns three cells of a table: the leaders, the final ISRs, and the harm to records.
-fn outcome(run: &Values) -> String {
+fn outcome(run: &ResultValues) -> String {
     let [leaders, isrs] = ["leaders", "isrs_at_end"].map(|row| run[row].as_str().unwrap());
     let kinds = ["lost", "failed", "duplicated"].into_iter();
     let harm = kinds
@@ -38,7 +38,7 @@ fn outcome(run: &Values) -> String {
     format!("{leaders} | {isrs} | {harm}")
 }
 
-fn wait_ms(run: &Values) -> u64 {
+fn wait_ms(run: &ResultValues) -> u64 {
     run["produce_wait_ms_max"].as_u64().unwrap()
 }
 
@@ -48,7 +48,7 @@ fn median(numbers: impl Iterator<Item = u64>) -> u64 {
 }
 
 /// Returns a line for each outcome of a scenario, the most frequent one first.
-fn predicted_lines(name: &str, seeds: &[Values]) -> String {
+fn predicted_lines(name: &str, seeds: &[ResultValues]) -> String {
     let wait_ms = median(seeds.iter().map(wait_ms));
     let outcomes = seeds.iter().map(outcome).sorted().dedup_with_count();
     let outcomes = outcomes.sorted_by_key(|(count, _)| Reverse(*count));
@@ -80,7 +80,7 @@ fn write_predictions(recording: &Path, version: &Version) {
 }
 
 /// Returns the page of results. `runs` has the name of each scenario, and its real results.
-fn score(predictions: &str, runs: &[(String, Values)]) -> String {
+fn score(predictions: &str, runs: &[(String, ResultValues)]) -> String {
     let (mut right, mut possible, mut errors, mut table) = (0, 0, Vec::new(), String::new());
     for (name, real) in runs {
         let (prefix, outcome) = (format!("| {name} | "), outcome(real));
@@ -126,7 +126,7 @@ fn score(predictions: &str, runs: &[(String, Values)]) -> String {
 fn the_harness_runs_the_scenarios_as_they_are_written() {
     let version = KAFKA.parse().unwrap();
     for scenario in scenarios() {
-        let notes = Plan::new(&scenario, &version).unwrap().notes;
+        let notes = RealRunPlan::new(&scenario, &version).unwrap().notes;
         assert!(notes.is_empty(), "{}: {notes:?}", scenario.name());
     }
     if let Some(recording) = std::env::var_os("PREDICT_WITH") {
@@ -136,7 +136,7 @@ fn the_harness_runs_the_scenarios_as_they_are_written() {
 
 #[test]
 fn only_the_most_frequent_outcome_is_right() {
-    let run = |leaders, lost, wait_ms| -> Values {
+    let run = |leaders, lost, wait_ms| -> ResultValues {
         let values = serde_json::json!({
             "leaders": leaders, "isrs_at_end": "2 of 1,2", "produce_wait_ms_max": wait_ms,
             "records_lost": lost, "records_failed": 0, "records_duplicated": 0,
@@ -170,7 +170,7 @@ fn only_the_most_frequent_outcome_is_right() {
 fn the_twenty_runs_have_their_documented_results() {
     let profile = KAFKA.parse::<Version>().unwrap().profile;
     let runs = stored(GROUP).into_iter().map(
-        |Run {
+        |RecordedRun {
              scenario,
              recording,
              ..

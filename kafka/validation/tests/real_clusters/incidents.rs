@@ -8,15 +8,16 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use isrlab_logs::{Author, Direction, Logs, NO_LEADER};
+use isrlab_logs::{Author, IsrMove, Logs, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::recording::RecordedEvent;
 use isrlab_validation::{
-    Action, Build, Clients, Cluster, Kafka, Monitor, Plan, Result, format_log_dir, read, write,
+    Action, Build, Clients, Kafka, RealCluster, RealRunPlan, Result, RunControl, format_log_dir,
+    read, write,
 };
 
-use crate::recordings::{Run, stored};
+use crate::recordings::{RecordedRun, stored};
 
 const ZOOKEEPER: &str = "2.8.2";
 const KRAFT: &str = "4.4.0";
@@ -43,7 +44,7 @@ struct Incident {
     name: &'static str,
     /// Lines for the properties of each node.
     settings: &'static str,
-    inject: fn(&mut Cluster<'_>, &str) -> Result<()>,
+    inject: fn(&mut RealCluster<'_>, &str) -> Result<()>,
     /// The last ISR of the partition.
     isr: &'static [i32],
     /// The leader that is elected last. Nothing is elected if the partition goes offline.
@@ -96,7 +97,7 @@ const INCIDENTS: [Incident; 4] = [
 ];
 
 /// Shuts down the follower, lets the leader commit more records, and kills it.
-fn stop_both_replicas(cluster: &mut Cluster<'_>) -> Result<()> {
+fn stop_both_replicas(cluster: &mut RealCluster<'_>) -> Result<()> {
     cluster.act(Action::Terminate, 2)?;
     cluster.wait_for(2, "shut down completed")?;
     sleep(STEP);
@@ -106,7 +107,7 @@ fn stop_both_replicas(cluster: &mut Cluster<'_>) -> Result<()> {
 }
 
 /// Moves the leader's replica to broker 3, with Kafka's tool.
-fn reassign(cluster: &mut Cluster<'_>, release: &str) -> Result<()> {
+fn reassign(cluster: &mut RealCluster<'_>, release: &str) -> Result<()> {
     let file = cluster.folder.join("reassignment.json");
     let partition = r#"{"topic": "orders", "partition": 0, "replicas": [3, 2]}"#;
     write(&file, &format!(r#"{{"partitions": [{partition}]}}"#))?;
@@ -127,11 +128,11 @@ impl Incident {
             Build::find(release, &[], None)?,
             tempfile::tempdir().unwrap(),
         );
-        let plan = Plan::new(&Scenario::parse(SCENARIO, self.name)?, &build.version)?;
+        let plan = RealRunPlan::new(&Scenario::parse(SCENARIO, self.name)?, &build.version)?;
         let (stop, progress) = (&false.into(), &drop);
-        let mut kafka = Kafka::open(&build, &plan, Monitor { stop, progress })?;
+        let mut kafka = Kafka::open(&build, &plan, RunControl { stop, progress })?;
         kafka.log_config = include_str!("../../log4j2-default-levels.xml");
-        let mut cluster = Cluster::new(&kafka, &plan, work.path(), None)?;
+        let mut cluster = RealCluster::new(&kafka, &plan, work.path(), None)?;
         if release == KRAFT {
             for disk in DISKS {
                 format_log_dir(&cluster.folder.join(disk), 1)?;
@@ -233,7 +234,7 @@ fn older_logs(name: &str) -> Option<Logs> {
 #[test]
 fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
     let mut runs = 0;
-    for Run {
+    for RecordedRun {
         id: name,
         recording,
         ..
@@ -267,7 +268,7 @@ fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
 
 #[test]
 fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_found() {
-    for Run {
+    for RecordedRun {
         id: name,
         recording,
         ..
@@ -327,7 +328,7 @@ fn a_change_that_the_controller_logs_twice_counts_once() {
 /// Runs in which every broker failed are skipped.
 #[test]
 fn only_brokers_with_an_injected_fault_left_an_isr() {
-    for Run { id, recording, .. } in stored("faults") {
+    for RecordedRun { id, recording, .. } in stored("faults") {
         let history = read_text(&recording.log.join("\n")).history;
         let applied = history
             .changes
@@ -335,7 +336,7 @@ fn only_brokers_with_an_injected_fault_left_an_isr() {
             .filter(|change| change.status.is_applied());
         let removals = applied
             .flat_map(|change| change.replicas())
-            .filter(|&(_, direction)| direction == Direction::Left);
+            .filter(|&(_, direction)| direction == IsrMove::Left);
         let expected = match recording.name.as_str() {
             _ if recording.observed.events.unwrap().is_empty() => vec![],
             "rolling-restart" | "all-killed" | "controller-paused-10s" => continue,

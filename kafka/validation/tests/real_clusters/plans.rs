@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_scenarios::Scenario;
-use isrlab_validation::{Build, Plan, write};
+use isrlab_validation::{Build, RealRunPlan, write};
 
 /// Each line has a scenario, a release and overrides, and after `=>` a part of the error.
 const REFUSED: &str = r#"slow-link 4.4.0 link.far.bandwidth=1MiB => link.far.bandwidth
@@ -59,13 +59,13 @@ fn unsupported_features_are_named() {
         let load = || crate::harness_scenario(words[0]);
         let scenario = scenarios.entry(words[0]).or_insert_with(load);
         let version = words[1].parse().unwrap();
-        Plan::new(scenario, &version).unwrap();
+        RealRunPlan::new(scenario, &version).unwrap();
         let overrides: Vec<_> = words
             .iter()
             .filter_map(|word| word.split_once('='))
             .collect();
         let changed = scenario.with_overrides(&overrides).unwrap();
-        assert_refused(Plan::new(&changed, &version), wanted);
+        assert_refused(RealRunPlan::new(&changed, &version), wanted);
     }
 }
 
@@ -84,7 +84,10 @@ fn unsupported_faults_are_named() {
              producer = [{{ name = 'p', rate = '5/s' }}]\nfault = [{{ name = 'f', at = '1s', {keys} }}]"
         );
         let scenario = Scenario::parse(&text, "s.toml").unwrap();
-        assert_refused(Plan::new(&scenario, &"4.4.0".parse().unwrap()), wanted);
+        assert_refused(
+            RealRunPlan::new(&scenario, &"4.4.0".parse().unwrap()),
+            wanted,
+        );
     }
 }
 

@@ -5,23 +5,23 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use isrlab_logs::{Author, Direction};
+use isrlab_logs::{Author, IsrMove};
 use isrlab_scenarios::{OutsideFiles, Scenario};
-use isrlab_validation::compare::{Prediction, Row};
+use isrlab_validation::compare::{Prediction, PredictionRow};
 use isrlab_validation::recording::{RecordedEvent, Recording, Startup};
 use isrlab_validation::{Version, read};
 use snapbox::{Data, assert_data_eq};
 
 use crate::in_repository;
 
-pub(crate) struct Run {
+pub(crate) struct RecordedRun {
     /// The name of its file, without `.json`.
     pub id: String,
     pub scenario: Scenario,
     pub recording: Recording,
 }
 
-impl Run {
+impl RecordedRun {
     fn predict(&self, threads: usize, is_stopped: bool) -> Option<Prediction> {
         let Recording { kafka, setup, .. } = &self.recording;
         let profile = kafka.parse::<Version>().unwrap().profile;
@@ -35,13 +35,13 @@ impl Run {
         .unwrap()
     }
 
-    fn rows(&self, threads: usize) -> Vec<Row> {
+    fn rows(&self, threads: usize) -> Vec<PredictionRow> {
         self.predict(threads, false)
             .unwrap()
             .compare(&self.recording.observed)
     }
 
-    fn row(&self, name: &str) -> Row {
+    fn row(&self, name: &str) -> PredictionRow {
         self.rows(1)
             .into_iter()
             .find(|row| row.name.starts_with(name))
@@ -84,29 +84,29 @@ fn scenario_of(group: &str, name: &str) -> Scenario {
     }
 }
 
-fn load(group: &str, id: &str) -> Run {
+fn load(group: &str, id: &str) -> RecordedRun {
     let json = read(&folder(group).join(format!("{id}.json"))).unwrap();
     let recording: Recording = serde_json::from_str(&json).unwrap();
-    Run {
+    RecordedRun {
         id: id.to_owned(),
         scenario: scenario_of(group, &recording.name),
         recording,
     }
 }
 
-pub(crate) fn stored(group: &str) -> Vec<Run> {
+pub(crate) fn stored(group: &str) -> Vec<RecordedRun> {
     files(&folder(group))
         .iter()
         .map(|(id, _)| load(group, id))
         .collect()
 }
 
-fn imported(folder: &Path) -> Vec<Run> {
+fn imported(folder: &Path) -> Vec<RecordedRun> {
     let runs = files(folder).into_iter().map(|(id, json)| {
         println!("importing {id}.json");
         let (text, recording) = crate::import::import(&id, &serde_json::from_str(&json).unwrap());
         let scenario = Scenario::parse(&text, &id).unwrap_or_else(|error| panic!("{error}"));
-        Run {
+        RecordedRun {
             id,
             scenario,
             recording,
@@ -116,8 +116,8 @@ fn imported(folder: &Path) -> Vec<Run> {
 }
 
 /// Returns a section for each run, with all rows that are not trivial.
-fn tables(runs: &[Run]) -> String {
-    let have_same_input = |one: &Run, other: &Run| {
+fn tables(runs: &[RecordedRun]) -> String {
+    let have_same_input = |one: &RecordedRun, other: &RecordedRun| {
         one.scenario.source_text() == other.scenario.source_text()
             && one.recording.kafka == other.recording.kafka
             && one.recording.setup == other.recording.setup
@@ -126,7 +126,7 @@ fn tables(runs: &[Run]) -> String {
     let mut tables = String::new();
     for repetitions in runs.chunk_by(have_same_input) {
         let prediction = repetitions[0].predict(threads, false).unwrap();
-        for Run { id, recording, .. } in repetitions {
+        for RecordedRun { id, recording, .. } in repetitions {
             tables += &format!("\n## {id}\n\n");
             for disturbance in &recording.disturbances {
                 tables += &format!("Too slow: {disturbance}.\n\n");
@@ -183,7 +183,7 @@ fn tally(tables: &str) -> String {
     )
 }
 
-fn page(title: &str, runs: &[Run]) -> String {
+fn page(title: &str, runs: &[RecordedRun]) -> String {
     let tables = tables(runs);
     format!(
         "\n# Results: {title}\n\n| rows that agree | without easy rows | runs in which all agree | width: median, 90th percentile |\n\
@@ -348,9 +348,9 @@ fn wrong_settings_give_differences() {
 fn removed_brokers_are_compared_for_each_partition() {
     let mut run = load("new", "overlapping-pauses-4.4.0");
     let prediction = run.predict(1, false).unwrap();
-    let agrees = |run: &Run| {
+    let agrees = |run: &RecordedRun| {
         let rows = prediction.compare(&run.recording.observed);
-        let is_wanted = |row: &&Row| row.name.starts_with("isr_removed_brokers");
+        let is_wanted = |row: &&PredictionRow| row.name.starts_with("isr_removed_brokers");
         rows.iter().find(is_wanted).unwrap().agrees
     };
 
@@ -438,8 +438,8 @@ fn the_controller_removes_the_old_replicas_of_a_reassignment() {
         .changes;
     let authors = changes.iter().map(|change| {
         [
-            change.author_of(Direction::Joined),
-            change.author_of(Direction::Left),
+            change.author_of(IsrMove::Joined),
+            change.author_of(IsrMove::Left),
         ]
     });
     assert_eq!(

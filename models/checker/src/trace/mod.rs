@@ -41,7 +41,7 @@ impl Variable {
 
 /// A variable that a step has changed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Change {
+pub struct VariableChange {
     /// See [`Variable::name`].
     pub name: String,
     /// The value in the previous step.
@@ -50,7 +50,7 @@ pub struct Change {
     pub after: Value,
 }
 
-impl Change {
+impl VariableChange {
     /// Returns the variables whose values differ. Both lists must have the same names in the same
     /// order.
     pub fn between(before: &[Variable], after: &[Variable]) -> Vec<Self> {
@@ -77,7 +77,7 @@ impl Change {
 
 /// An arrow in a sequence diagram. For a local action, sender and receiver are the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Message {
+pub struct TraceMessage {
     /// The sender, one of [`Trace::participants`].
     pub from: String,
     /// The receiver, one of [`Trace::participants`].
@@ -116,9 +116,9 @@ pub struct Step {
     /// The kind of action; `None` for the initial state.
     pub kind: Option<String>,
     /// The message that the action stands for, if it is one.
-    pub message: Option<Message>,
+    pub message: Option<TraceMessage>,
     /// The differences from the previous step; empty in step 0.
-    pub changed: Vec<Change>,
+    pub changed: Vec<VariableChange>,
     /// The properties in `state`.
     pub properties: Vec<PropertyValue>,
     /// The state after the action.

@@ -9,10 +9,10 @@
 use ahash::AHashMap;
 use isrlab_checker::StopReason;
 
-use crate::check::budget::Budget;
+use crate::check::budget::SearchBudget;
 use crate::isr::setting::Setting;
 use crate::isr::state::State;
-use crate::isr::step::{Action, Effect, for_each_step, initial_states_within};
+use crate::isr::step::{Action, StepEvents, for_each_step, initial_states_within};
 
 /// One step from a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(crate) struct Edge {
     /// The next state, as an index into [`Graph::states`].
     pub to: u32,
     pub action: Action,
-    pub effect: Effect,
+    pub effect: StepEvents,
 }
 
 /// The last step of a shortest path to a state.
@@ -61,7 +61,7 @@ impl Graph {
     /// # Errors
     /// The limit that stopped the search. The memory limit applies to the whole process, on Linux
     /// only.
-    pub fn explore(setting: &Setting, budget: &Budget<'_>) -> Result<Graph, StopReason> {
+    pub fn explore(setting: &Setting, budget: &SearchBudget<'_>) -> Result<Graph, StopReason> {
         let mut graph = Graph::start(setting, usize::MAX, budget)?;
         graph.grow(usize::MAX, budget)?;
         Ok(graph)
@@ -71,7 +71,7 @@ impl Graph {
     pub(crate) fn start(
         setting: &Setting,
         max_states: usize,
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<Graph, StopReason> {
         let states = initial_states_within(setting, max_states, budget)?;
         let mut index_of = AHashMap::default();
@@ -95,7 +95,7 @@ impl Graph {
     pub(crate) fn grow(
         &mut self,
         max_states: usize,
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<(), StopReason> {
         while !self.is_complete() {
             let at = self.explored();

@@ -19,8 +19,8 @@ use isrlab_checker::{StopReason, Verdict};
 use self::cycle::{Cycle, growing_cycle};
 use self::graph::Graph;
 use self::shortest::{Shortest, shortest_run};
-use super::counter::{Counter, Limit, Measurement, Step};
-use crate::check::budget::Budget;
+use super::counter::{Counter, CounterInput, Limit, Measurement};
+use crate::check::budget::SearchBudget;
 
 /// The factor by which the cap on a counter grows if it was too low. Each attempt repeats the whole analysis, so a
 /// larger factor needs fewer of them.
@@ -68,12 +68,12 @@ impl Bound {
 pub fn exact_bound(
     graph: &Graph,
     counter: &Counter,
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<Bound, StopReason> {
     let mut measurements = Vec::with_capacity(graph.edges.len());
     for (from, edge) in graph.all_edges() {
         budget.poll(measurements.len())?;
-        measurements.push((counter.update)(&Step {
+        measurements.push((counter.update)(&CounterInput {
             setting: &graph.setting,
             before: &graph.states[from],
             action: edge.action,
@@ -110,7 +110,7 @@ fn largest_value(
     counter: &Counter,
     measurements: &[Measurement],
     cap: u16,
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<Option<u16>, StopReason> {
     // Every state is reachable, so 0 is a lower bound for each.
     let mut values = vec![0; graph.states.len()];

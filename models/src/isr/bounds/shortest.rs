@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use isrlab_checker::StopReason;
 
 use super::graph::Graph;
-use crate::check::budget::Budget;
+use crate::check::budget::SearchBudget;
 use crate::isr::counter::{Counter, Measurement, NOT_STARTED, Update};
 use crate::isr::state::State;
 use crate::isr::step::Action;
@@ -39,7 +39,7 @@ pub(super) fn shortest_run(
     graph: &Graph,
     counter: &Counter,
     measurements: &[Measurement],
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<Option<Shortest>, StopReason> {
     let mut values = vec![NOT_STARTED; graph.states.len()];
     values[..graph.initial_count].fill((counter.initial)(&graph.setting));

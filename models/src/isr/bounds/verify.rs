@@ -12,8 +12,8 @@ use itertools::Itertools;
 use super::Bound;
 use super::cycle::Cycle;
 use super::shortest::Shortest;
-use crate::check::budget::Budget;
-use crate::isr::counter::{Counter, Limit, Step};
+use crate::check::budget::SearchBudget;
+use crate::isr::counter::{Counter, CounterInput, Limit};
 use crate::isr::model::{IsrModel, Monitor};
 use crate::isr::setting::Setting;
 use crate::isr::state::State;
@@ -43,7 +43,7 @@ pub enum Mismatch {
 pub fn verify(
     setting: &Setting,
     bounds: &[(&'static Counter, Bound)],
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<(Report, Vec<Option<Witness>>), Mismatch> {
     let finite = bounds
         .iter()
@@ -97,7 +97,7 @@ pub(crate) fn counterexample(
     setting: &Setting,
     counter: &'static Counter,
     bound: &Bound,
-    budget: &Budget<'_>,
+    budget: &SearchBudget<'_>,
 ) -> Result<Option<Witness>, Mismatch> {
     if let Bound::Unbounded(cycle) = bound {
         return endless_run(setting, counter, cycle);
@@ -212,7 +212,7 @@ impl Point {
                 return None;
             }
 
-            let step = Step::take(setting, &before, action);
+            let step = CounterInput::take(setting, &before, action);
             let measurement = (counter.update)(&step);
             self = Point {
                 state: step.after,

@@ -11,7 +11,7 @@ use isrlab_checker::{Report, StopReason, Verdict};
 use isrlab_sim::spec::invariant::StateQuantity;
 
 use super::finding::Finding;
-use crate::check::budget::Budget;
+use crate::check::budget::SearchBudget;
 use crate::isr::bounds::graph::Graph;
 use crate::isr::bounds::verify::{Mismatch, counterexample, verify};
 use crate::isr::bounds::{Bound, exact_bound};
@@ -47,7 +47,10 @@ enum Stop {
 
 impl Analysis<'_> {
     /// Returns the report, and a finding for each counter. A search that stops early keeps its violations.
-    pub(super) fn run(&self, budget: &Budget<'_>) -> Result<(Report, Vec<Finding>), Mismatch> {
+    pub(super) fn run(
+        &self,
+        budget: &SearchBudget<'_>,
+    ) -> Result<(Report, Vec<Finding>), Mismatch> {
         let undecided = |&counter| Finding::undecided(self.setting, counter);
         let mut findings: Vec<_> = self.counters.iter().map(undecided).collect();
 
@@ -71,7 +74,7 @@ impl Analysis<'_> {
     fn explore(
         &self,
         findings: &mut [Finding],
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<Vec<(&'static Counter, Bound)>, Stop> {
         let max_states = self.max_states.min(budget.max_states());
         let mut graph = Graph::start(self.setting, max_states, budget).map_err(Stop::Early)?;
@@ -104,7 +107,7 @@ impl Analysis<'_> {
     fn bounds(
         &self,
         graph: &Graph,
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<Vec<(&'static Counter, Bound)>, StopReason> {
         let mut bounds = Vec::new();
         for &counter in self.counters {
@@ -130,7 +133,7 @@ impl Analysis<'_> {
         &self,
         bounds: &[(&'static Counter, Bound)],
         findings: &mut [Finding],
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<(), Mismatch> {
         for ((counter, bound), finding) in bounds.iter().zip(findings) {
             let is_violated = bound.verdict(counter.limit_in(self.setting)) == Verdict::Violated;
@@ -153,7 +156,7 @@ impl Analysis<'_> {
         &self,
         bounds: Vec<(&'static Counter, Bound)>,
         findings: &mut [Finding],
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<Report, Mismatch> {
         let (report, witnesses) = verify(self.setting, &bounds, budget)?;
         if report.is_complete() {

@@ -2,7 +2,7 @@
 //!
 //! A property is a counter with a limit. Its *bound* is its largest value in any run, and a *witness* is a run
 //! that reaches the bound. A [`Finding`] has both. This file converts it into the types that all checks share: a
-//! [`PropertyReport`] and a [`Cell`].
+//! [`PropertyReport`] and a [`PropertyResult`].
 
 use std::sync::{Arc, LazyLock};
 
@@ -10,7 +10,9 @@ use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
 use itertools::Itertools;
 
 use crate::check::expected::rows;
-use crate::check::{Cell, CellSource, Comparison, Request, Results, Situation};
+use crate::check::{
+    CellSource, CheckRequest, ExpectedMatch, FamilyResults, PropertyResult, Situation,
+};
 use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::model::{IsrModel, Monitor};
@@ -99,8 +101,8 @@ impl Finding {
         self.counter.name_in(&self.setting)
     }
 
-    /// Returns [`Cell::excuse`].
-    pub(super) fn excuse(&self, request: &Request) -> Option<&'static str> {
+    /// Returns [`PropertyResult::excuse`].
+    pub(super) fn excuse(&self, request: &CheckRequest) -> Option<&'static str> {
         if self.verdict != Verdict::Violated && !self.is_unconfirmed {
             return None;
         }
@@ -114,14 +116,14 @@ impl Finding {
     }
 
     /// Whether the finding has the counterexample that the user asks for.
-    pub(super) fn is_wanted(&self, request: &Request) -> bool {
+    pub(super) fn is_wanted(&self, request: &CheckRequest) -> bool {
         self.verdict == Verdict::Violated
             && self.excuse(request).is_none()
             && request.wants_counterexample(self.name(), self.counter.info.kind)
     }
 
     /// Whether the finding makes the command fail, whatever the other searches find.
-    pub(super) fn fails(&self, request: &Request) -> bool {
+    pub(super) fn fails(&self, request: &CheckRequest) -> bool {
         let name = self.name();
         let is_expected = request.expects(name, &self.compare());
         self.verdict == Verdict::Violated
@@ -139,7 +141,7 @@ impl Finding {
     ///
     /// `search` is the report of stateright, whose properties are about the exact bounds. A property that holds gets
     /// its worst case instead of a counterexample, if the request names it.
-    pub(super) fn property(&self, search: &Report, request: &Request) -> PropertyReport {
+    pub(super) fn property(&self, search: &Report, request: &CheckRequest) -> PropertyReport {
         let info = self.counter.info;
         let (name, statement) = self.name_and_statement();
         let is_named = request.properties.iter().any(|named| named == name);
@@ -165,7 +167,7 @@ impl Finding {
         }
     }
 
-    /// Returns [`Cell::value`] and [`Cell::unit`].
+    /// Returns [`PropertyResult::value`] and [`PropertyResult::unit`].
     fn value_and_unit(&self) -> (Option<String>, Option<&'static str>) {
         let (unit, factor) = match self.counter.limit {
             Limit::FiniteRemovals => ("removals", 1),
@@ -180,20 +182,20 @@ impl Finding {
     }
 
     /// Compares the finding with its row in `models/expected/isr.csv`.
-    fn compare(&self) -> Comparison {
+    fn compare(&self) -> ExpectedMatch {
         let title = self.setting.to_string();
         let Some(row) = EXPECTED
             .iter()
             .find(|row| row.model == title && row.property == self.name())
         else {
-            return Comparison::Changed("there is no documented result".to_owned());
+            return ExpectedMatch::Changed("there is no documented result".to_owned());
         };
 
         let (value, unit) = self.value_and_unit();
         let bound = value.as_deref().into_iter().chain(unit).join(" ");
         // A search that ends early has a violation without its bound.
         if row.verdict == self.verdict && (row.bound == bound || self.bound.is_none()) {
-            return Comparison::AsExpected;
+            return ExpectedMatch::AsExpected;
         }
 
         let describe = |verdict: Verdict, bound: &str| match bound {
@@ -202,23 +204,23 @@ impl Finding {
         };
         let expected = describe(row.verdict, &row.bound);
         let actual = describe(self.verdict, &bound);
-        Comparison::Changed(format!("expected {expected}, got {actual}"))
+        ExpectedMatch::Changed(format!("expected {expected}, got {actual}"))
     }
 
-    /// Returns the finding's entry of [`Results::matrix`]. The report of its search must be the next one in `results`.
+    /// Returns the finding's entry of [`FamilyResults::matrix`]. The report of its search must be the next one in `results`.
     pub(super) fn cell(
         &self,
         property: &PropertyReport,
-        request: &Request,
-        results: &Results,
-    ) -> Cell {
+        request: &CheckRequest,
+        results: &FamilyResults,
+    ) -> PropertyResult {
         let setting = &self.setting;
         let counter = self.counter;
         let (value, unit) = self.value_and_unit();
         let comparison = match self.verdict {
-            Verdict::Inconclusive => Comparison::Unfinished,
+            Verdict::Inconclusive => ExpectedMatch::Unfinished,
             _ if results.survey => self.compare(),
-            _ => Comparison::NotInTable,
+            _ => ExpectedMatch::NotInTable,
         };
 
         // Where any bound would do, the Explorer tests the exact one, or one that the cycle exceeds.
@@ -243,12 +245,12 @@ impl Finding {
             model: setting.to_string(),
             report: results.reports.len(),
         };
-        Cell {
+        PropertyResult {
             excuse: self.excuse(request),
             is_unconfirmed: self.is_unconfirmed,
             value,
             unit,
-            ..Cell::new(
+            ..PropertyResult::new(
                 source,
                 property,
                 comparison,

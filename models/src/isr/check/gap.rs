@@ -10,15 +10,19 @@ use itertools::{Itertools, chain};
 
 use super::finding::Finding;
 use super::plan::{SMALL_STATES, Task};
-use crate::check::budget::Budget;
-use crate::check::{Judged, Request};
+use crate::check::budget::SearchBudget;
+use crate::check::{CheckRequest, Judged};
 use crate::isr::bounds::exact_bound;
 use crate::isr::bounds::graph::Graph;
 use crate::isr::properties::{self, STAYS_IN_ISR, TOLERATES};
 use crate::isr::setting::Setting;
 
 /// Returns a hint for each of the user's rules that only fails because it removes followers sooner than Kafka.
-pub(super) fn hints(tasks: &[Task], request: &Request, budget: &Budget<'_>) -> Vec<String> {
+pub(super) fn hints(
+    tasks: &[Task],
+    request: &CheckRequest,
+    budget: &SearchBudget<'_>,
+) -> Vec<String> {
     let findings = tasks
         .iter()
         .filter(|task| task.setting.own_rule().is_some())
@@ -38,7 +42,11 @@ pub(super) fn hints(tasks: &[Task], request: &Request, budget: &Budget<'_>) -> V
 }
 
 /// Returns the hint for the findings of one rule, if it needs one.
-fn hint(findings: &[&Finding], request: &Request, budget: &Budget<'_>) -> Option<String> {
+fn hint(
+    findings: &[&Finding],
+    request: &CheckRequest,
+    budget: &SearchBudget<'_>,
+) -> Option<String> {
     // Only the findings have the names of the user's invariants.
     let built_in = properties::ALL.map(|counter| (counter.info.name, counter.info.kind));
     let searched = findings
@@ -91,7 +99,7 @@ fn hint(findings: &[&Finding], request: &Request, budget: &Budget<'_>) -> Option
 }
 
 /// Whether a short search still finds the violation if a follower that keeps up fetches every `gap` ticks.
-fn remains(finding: &Finding, gap: u8, budget: &Budget<'_>) -> Result<bool, StopReason> {
+fn remains(finding: &Finding, gap: u8, budget: &SearchBudget<'_>) -> Result<bool, StopReason> {
     let setting = Setting {
         gap,
         ..finding.setting.clone()

@@ -23,17 +23,17 @@ use isrlab_protocol::IsrProfile;
 use itertools::{Itertools, chain};
 
 use self::finding::Finding;
-use self::plan::{Plan, Task};
+use self::plan::{SearchPlan, Task};
 use self::selection::settings;
 use self::table::Table;
 use super::counter::Counter;
 use super::custom::coverage::RuleCoverage;
 use super::custom::invariant::OWN_FOR_BROKER_2;
 use super::properties;
-use super::setting::{Behaviour, Setting, Start};
-use crate::check::{ModelFamily, Models, Request, Results, Search};
+use super::setting::{Behaviour, InitialStates, Setting};
+use crate::check::{CheckRequest, FamilyResults, ModelFamily, Models, SearchRunner};
 use crate::error::CheckError;
-use crate::parameter::Parameter;
+use crate::parameter::ModelParameter;
 
 /// The time for the user's own rules and invariants, without `--timeout` and `--max-states`.
 const OWN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -66,45 +66,45 @@ pub static CHECK: ModelFamily = ModelFamily {
     alias: Some("kafka-4485"),
     about: "Does the leader keep the right followers in the ISR? (KAFKA-4485)",
     parameters: &[
-        Parameter::names("profile", || IsrProfile::NAMES.to_vec(), PROFILE)
+        ModelParameter::names("profile", || IsrProfile::NAMES.to_vec(), PROFILE)
             .covering(|profile| Some(profile.base_name())),
-        Parameter::names("rule", Vec::new, RULE)
+        ModelParameter::names("rule", Vec::new, RULE)
             .any_text("FILE"),
-        Parameter::names("invariants", Vec::new, INVARIANTS).any_text("FILE"),
-        Parameter::names("set", Vec::new, SET).any_text("KEY=VALUE"),
-        Parameter::flag(
+        ModelParameter::names("invariants", Vec::new, INVARIANTS).any_text("FILE"),
+        ModelParameter::names("set", Vec::new, SET).any_text("KEY=VALUE"),
+        ModelParameter::flag(
             "all",
             "Add three probes and, without --profile or --rule, the other profiles. Finish large searches even if their rule has failed",
         )
         .keeps_survey(),
-        Parameter::names("behaviour", || Behaviour::NAMES.to_vec(), BEHAVIOUR),
-        Parameter::names(
+        ModelParameter::names("behaviour", || Behaviour::NAMES.to_vec(), BEHAVIOUR),
+        ModelParameter::names(
             "start",
-            || Start::NAMES.to_vec(),
+            || InitialStates::NAMES.to_vec(),
             "How a run starts. established: all followers are in sync. election: the leader is new [default: both]",
         ),
-        Parameter::optional(
+        ModelParameter::optional(
             "followers",
             "Search exactly 1 or 2 followers; 2 takes much longer [default: any number, or 1 to 4 if your rule counts replicas]",
         ),
-        Parameter::optional(
+        ModelParameter::optional(
             "lag",
             "Time passes in ticks, and N ticks make replica.lag.time.max.ms. If N does not divide that setting's default, a tick is 1 s [default: 4, or what your own durations need]",
         ),
-        Parameter::optional(
+        ModelParameter::optional(
             "period",
             "The leader looks for slow followers every N ticks [default: as in the profile]",
         ),
-        Parameter::time(
+        ModelParameter::time(
             "gap",
             "The longest time between two fetches of a follower that keeps up: N ticks, or a duration such as 1s [default: half of replica.lag.time.max.ms]",
         ),
-        Parameter::optional(
+        ModelParameter::optional(
             "writes",
             "Maximum records appended per tick, or batches if your own expressions count records. A value above all of the rule's constants is no limit [default: 1 for max-messages, otherwise no limit]",
         ),
-        Parameter::flag("steady", "Append in every tick. If --writes is a limit, each append has exactly that size"),
-        Parameter::number(
+        ModelParameter::flag("steady", "Append in every tick. If --writes is a limit, each append has exactly that size"),
+        ModelParameter::number(
             "messages",
             4,
             "replica.lag.max.messages for the profile max-messages; 4000 for your own expressions unless given",
@@ -115,9 +115,12 @@ pub static CHECK: ModelFamily = ModelFamily {
 };
 
 /// Runs all searches that the request selects, and fills in `results`.
-fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), CheckError> {
+fn search_all(
+    search: &mut SearchRunner<'_>,
+    results: &mut FamilyResults,
+) -> Result<(), CheckError> {
     let request = search.request;
-    let Request { values, limits, .. } = request;
+    let CheckRequest { values, limits, .. } = request;
     let settings = settings(values).map_err(|error| values.restore_argument(error))?;
 
     // Reject an unknown property name before any search starts.
@@ -142,7 +145,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         .collect();
     let has_limit = limits.timeout.is_some() || limits.max_states.is_some();
     let own_timeout = if has_limit { None } else { Some(OWN_TIMEOUT) };
-    let mut plan = Plan::new(request, &settings, &counters, &coverage, own_timeout);
+    let mut plan = SearchPlan::new(request, &settings, &counters, &coverage, own_timeout);
     plan.run(search)?;
     plan.drop_settled();
 
@@ -183,7 +186,11 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
 }
 
 /// Lists the comparisons of the user's rules that never had both results. Only complete searches can show that.
-fn add_untested_comparisons(coverage: &[Arc<RuleCoverage>], tasks: &[Task], results: &mut Results) {
+fn add_untested_comparisons(
+    coverage: &[Arc<RuleCoverage>],
+    tasks: &[Task],
+    results: &mut FamilyResults,
+) {
     for rule in coverage {
         let is_partial = tasks
             .iter()
@@ -196,7 +203,7 @@ fn add_untested_comparisons(coverage: &[Arc<RuleCoverage>], tasks: &[Task], resu
 }
 
 /// Returns the built-in properties. An optional one needs `--all`, or an option that names it.
-fn selected_counters(request: &Request) -> Vec<&'static Counter> {
+fn selected_counters(request: &CheckRequest) -> Vec<&'static Counter> {
     let mut counters = properties::ALL.to_vec();
     counters.retain(|counter| {
         let name = counter.info.name;
@@ -208,7 +215,11 @@ fn selected_counters(request: &Request) -> Vec<&'static Counter> {
 }
 
 /// Adds the report and the cells of each task that has run. Returns the finding of each cell.
-fn add_cells(tasks: Vec<Task>, request: &Request, results: &mut Results) -> Vec<Finding> {
+fn add_cells(
+    tasks: Vec<Task>,
+    request: &CheckRequest,
+    results: &mut FamilyResults,
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     for task in tasks {
         let Some(mut report) = task.report else {

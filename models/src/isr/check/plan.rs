@@ -23,13 +23,13 @@ use itertools::{Itertools, chain, iproduct};
 use super::analysis::Analysis;
 use super::finding::Finding;
 use super::selection::confirmations;
-use crate::check::budget::Budget;
-use crate::check::{Request, Search};
+use crate::check::budget::SearchBudget;
+use crate::check::{CheckRequest, SearchRunner};
 use crate::error::CheckError;
 use crate::isr::counter::Counter;
 use crate::isr::custom::coverage::RuleCoverage;
 use crate::isr::custom::invariant::OWN_FOR_BROKER_2;
-use crate::isr::setting::{Focus, Setting};
+use crate::isr::setting::{PropertyGroup, Setting};
 
 /// The limit on the states of a graph in the first pass. Such a search takes less than a second.
 pub(super) const SMALL_STATES: usize = 200_000;
@@ -56,19 +56,19 @@ struct Stage {
     /// The searches with late removals or restarts come last, because the simulator cannot replay their counterexamples.
     delays_removals: bool,
     has_restarts: bool,
-    step: Step,
+    step: SearchStage,
 }
 
 /// The stage of the smallest searches.
 const FIRST_STAGE: Stage = Stage {
     delays_removals: false,
     has_restarts: false,
-    step: Step::Exact,
+    step: SearchStage::Exact,
 };
 
 /// The steps of the plan, with the third one split by the size of its searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum SearchStage {
     Exact,
     Hidden,
     ConfirmWithDiligentFollower,
@@ -80,7 +80,7 @@ enum Step {
 /// A group of properties, in the order in which they are decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Priority {
-    /// The properties of [`Focus::Safety`]. A violation can lose records.
+    /// The properties of [`PropertyGroup::Safety`]. A violation can lose records.
     Safety,
     Other,
 }
@@ -115,19 +115,25 @@ impl Task {
 
     fn priority(&self) -> Priority {
         match self.setting.focus {
-            Focus::Safety => Priority::Safety,
-            Focus::Membership | Focus::RecordAge => Priority::Other,
+            PropertyGroup::Safety => Priority::Safety,
+            PropertyGroup::Membership | PropertyGroup::RecordAge => Priority::Other,
         }
     }
 
     fn stage(&self) -> Stage {
         let step = match self.role {
-            Role::Exact => Step::Exact,
-            Role::Hidden => Step::Hidden,
-            Role::Confirms(_) if self.setting.freezes => Step::ConfirmWithFrozenHighWatermark,
-            Role::Confirms(_) if !self.setting.may_stop() => Step::ConfirmWithDiligentFollower,
-            Role::Confirms(_) if self.setting.is_established() => Step::ConfirmWithoutElection,
-            Role::Confirms(_) => Step::ConfirmAfterElection,
+            Role::Exact => SearchStage::Exact,
+            Role::Hidden => SearchStage::Hidden,
+            Role::Confirms(_) if self.setting.freezes => {
+                SearchStage::ConfirmWithFrozenHighWatermark
+            }
+            Role::Confirms(_) if !self.setting.may_stop() => {
+                SearchStage::ConfirmWithDiligentFollower
+            }
+            Role::Confirms(_) if self.setting.is_established() => {
+                SearchStage::ConfirmWithoutElection
+            }
+            Role::Confirms(_) => SearchStage::ConfirmAfterElection,
         };
         Stage {
             delays_removals: self.setting.delays_removals,
@@ -174,8 +180,8 @@ impl Task {
 }
 
 /// All searches of one command.
-pub(super) struct Plan<'a> {
-    request: &'a Request,
+pub(super) struct SearchPlan<'a> {
+    request: &'a CheckRequest,
     /// The built-in properties to check.
     counters: &'a [&'static Counter],
     /// Records which comparisons of the user's rules the searches test.
@@ -185,10 +191,10 @@ pub(super) struct Plan<'a> {
     pub tasks: Vec<Task>,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> SearchPlan<'a> {
     /// Plans a task for each setting, and for each confirmation that it may need.
     pub(super) fn new(
-        request: &'a Request,
+        request: &'a CheckRequest,
         settings: &[Setting],
         counters: &'a [&'static Counter],
         coverage: &'a [Arc<RuleCoverage>],
@@ -208,7 +214,7 @@ impl<'a> Plan<'a> {
             }
         }
 
-        Plan {
+        SearchPlan {
             request,
             counters,
             coverage,
@@ -218,7 +224,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Runs both passes for each priority.
-    pub(super) fn run(&mut self, search: &mut Search<'_>) -> Result<(), CheckError> {
+    pub(super) fn run(&mut self, search: &mut SearchRunner<'_>) -> Result<(), CheckError> {
         let stages = self
             .tasks
             .iter()
@@ -283,7 +289,7 @@ impl<'a> Plan<'a> {
             if !is_skipped && !self.counters_of(task).is_empty() {
                 due.push(index);
             } else if let Some(report) = &mut self.tasks[index].report {
-                // Unlike a limit, this reason does not make the check incomplete: see `Results::reached_limit`.
+                // Unlike a limit, this reason does not make the check incomplete: see `FamilyResults::reached_limit`.
                 report.stopped = Some(StopReason::Found);
             }
         }
@@ -343,7 +349,8 @@ impl<'a> Plan<'a> {
 
         let needs_safety = task.priority() == Priority::Safety && request.properties.is_empty();
         let is_decisive = |finding: &Finding| {
-            finding.fails(request) && (!needs_safety || finding.setting.focus == Focus::Safety)
+            finding.fails(request)
+                && (!needs_safety || finding.setting.focus == PropertyGroup::Safety)
         };
         !request.values.is_given("all")
             && violations.clone().any(is_decisive)
@@ -415,7 +422,7 @@ impl<'a> Plan<'a> {
         };
 
         analysis
-            .run(&Budget::new(&limits, Some(states)))
+            .run(&SearchBudget::new(&limits, Some(states)))
             .map_err(|mismatch| CheckError::Contradiction(format!("{setting}: {mismatch}")))
     }
 

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use isrlab_protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
 use isrlab_protocol::{NewLeaderReset, Profile};
 use isrlab_scenarios::{ALLOW_ALL, OwnRule, file};
-use isrlab_sim::spec::invariant::{Invariant, StateQuantity};
+use isrlab_sim::spec::invariant::{InvariantSpec, StateQuantity};
 use itertools::{Itertools, iproduct};
 
 use super::table::MAX_REPLICAS;
@@ -22,8 +22,8 @@ use crate::error::CheckError;
 use crate::isr::custom::{has_own_durations, shorter_log};
 use crate::isr::hidden::visible_counts;
 use crate::isr::properties;
-use crate::isr::setting::{Behaviour, Custom, Focus, MAX_TICKS, Setting, Start};
-use crate::parameter::{Values, in_range};
+use crate::isr::setting::{Behaviour, Custom, InitialStates, MAX_TICKS, PropertyGroup, Setting};
+use crate::parameter::{ParameterValues, in_range};
 use crate::text::seconds;
 
 /// The length of a tick if `--lag` does not divide the default lag time. The help of `--lag` states it.
@@ -36,7 +36,7 @@ const DEFAULT_LAG_TIMES_MS: [i64; 2] = [10_000, 30_000];
 ///
 /// # Errors
 /// If a value is out of range, or the model cannot represent one of the user's expressions.
-pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
+pub fn settings(values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
     let mut settings = Vec::new();
     for default in defaults(values)? {
         let base = with_options(default, values)?;
@@ -49,7 +49,7 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
 }
 
 /// Returns the settings with only real followers that can confirm or refute a violation in `setting`.
-pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> {
+pub(super) fn confirmations(setting: &Setting, values: &ParameterValues) -> Vec<Setting> {
     // The model has at most two real followers, so it can replace only one hidden follower.
     if setting.hidden != 1 {
         return Vec::new();
@@ -74,12 +74,12 @@ pub(super) fn confirmations(setting: &Setting, values: &Values) -> Vec<Setting> 
 /// Returns copies of a setting without hidden followers, one for each `min.insync.replicas` that can stop its commits.
 ///
 /// From Kafka 3.7 on, a small ISR holds the high watermark back. Unlike a follower, it can do that forever.
-fn frozen(setting: &Setting, values: &Values) -> Vec<Setting> {
+fn frozen(setting: &Setting, values: &ParameterValues) -> Vec<Setting> {
     let may_freeze = setting
         .custom
         .as_deref()
         .is_some_and(|custom| custom.may_freeze);
-    if !may_freeze || setting.focus == Focus::RecordAge {
+    if !may_freeze || setting.focus == PropertyGroup::RecordAge {
         return Vec::new();
     }
 
@@ -101,7 +101,7 @@ fn frozen(setting: &Setting, values: &Values) -> Vec<Setting> {
 }
 
 /// Returns the built-in profiles that `--profile` names, or else the default ones.
-fn built_in_profiles(values: &Values) -> Vec<Profile> {
+fn built_in_profiles(values: &ParameterValues) -> Vec<Profile> {
     let names = values.names("profile");
     if !names.is_empty() {
         Profile::all()
@@ -121,7 +121,7 @@ fn built_in_profiles(values: &Values) -> Vec<Profile> {
 /// Returns the profiles to check, each with the index of the user's rule on top of it.
 ///
 /// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
-fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
+fn profiles(values: &ParameterValues) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
     let definitions = &values.definitions;
     if let Some(formula) = definitions.formulas.first() {
         return Err(CheckError::Invalid(format!(
@@ -162,7 +162,7 @@ fn profiles(values: &Values) -> Result<Vec<(Profile, Option<usize>)>, CheckError
 }
 
 /// Returns the defaults of each profile to check, followed by those for its invariants.
-fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
+fn defaults(values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
     let definitions = &values.definitions;
     let mut defaults = Vec::new();
     for (base, rule_index) in profiles(values)? {
@@ -189,7 +189,7 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
 }
 
 /// Refuses an invariant with a name that is in use, because options select a property by its name.
-fn check_names(invariants: &[&Invariant]) -> Result<(), CheckError> {
+fn check_names(invariants: &[&InvariantSpec]) -> Result<(), CheckError> {
     let mut names: Vec<&str> = properties::ALL.map(|counter| counter.info.name).to_vec();
     names.push(ALLOW_ALL);
     names.extend(invariants.iter().map(|invariant| invariant.name.as_str()));
@@ -210,8 +210,8 @@ fn check_names(invariants: &[&Invariant]) -> Result<(), CheckError> {
 fn at_each_lag_time(
     base: &Profile,
     rule: Option<&(file::Rule, OwnRule)>,
-    invariant: Option<&Invariant>,
-    values: &Values,
+    invariant: Option<&InvariantSpec>,
+    values: &ParameterValues,
 ) -> Result<Vec<Custom>, CheckError> {
     let analyse = |lag_time_ms| Custom::new(base, rule, invariant, lag_time_ms, values);
     if rule.is_none() || values.definitions.lag_time_ms().is_some() {
@@ -256,7 +256,7 @@ fn with_custom(base: &Profile, custom: Custom) -> Setting {
 }
 
 /// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
-fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
+fn built_in(profile: &Profile, values: &ParameterValues) -> Result<Setting, CheckError> {
     let isr_profile = profile.isr_profile;
     let setting = Setting::of(isr_profile);
     let given = values.definitions.lag_time_ms();
@@ -300,7 +300,7 @@ fn built_in(profile: &Profile, values: &Values) -> Result<Setting, CheckError> {
 }
 
 /// Overrides the defaults of a rule with the user's options.
-fn with_options(default: Setting, values: &Values) -> Result<Setting, CheckError> {
+fn with_options(default: Setting, values: &ParameterValues) -> Result<Setting, CheckError> {
     let number = |name, default: u8| values.optional(name).unwrap_or(default);
     let gap = match values.duration_ms("gap") {
         None => number("gap", (default.lag / 2).max(1)),
@@ -332,7 +332,7 @@ fn whole_ticks(time_ms: i64, tick_ms: i64) -> Option<u8> {
 }
 
 /// Returns `base` with each number of followers and each `min.insync.replicas`, the smallest cluster first.
-fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError> {
+fn clusters(base: &Setting, values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
     let given_min_isr = values.definitions.min_isr();
     let reads_min_isr = base.reads(StateQuantity::MinIsr);
 
@@ -359,7 +359,7 @@ fn clusters(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError>
 }
 
 /// Returns `base` with each number of real and hidden followers that its rule needs, the smallest first.
-fn cluster_sizes(base: &Setting, values: &Values) -> Result<Vec<Setting>, CheckError> {
+fn cluster_sizes(base: &Setting, values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
     let with_real = |followers| Setting {
         followers,
         ..base.clone()
@@ -408,14 +408,14 @@ fn is_covered(cluster: &Setting, smaller: &[Setting]) -> bool {
 }
 
 /// Returns a setting of one cluster for each start, behaviour and focus.
-fn settings_of(cluster: &Setting, values: &Values) -> Vec<Setting> {
+fn settings_of(cluster: &Setting, values: &ParameterValues) -> Vec<Setting> {
     let behaviours = if values.is_given("behaviour") {
         values.chosen("behaviour", &Behaviour::ALL, Behaviour::name)
     } else {
         // A returning follower can do everything that one with `Behaviour::Any` can.
         vec![Behaviour::Diligent, Behaviour::Returning]
     };
-    let starts = values.chosen("start", &Start::ALL, Start::name);
+    let starts = values.chosen("start", &InitialStates::ALL, InitialStates::name);
 
     let mut settings = Vec::new();
     for start in starts {
@@ -471,10 +471,13 @@ fn for_rule(base: &Setting, behaviours: &[Behaviour]) -> Vec<Setting> {
     } else {
         Behaviour::Diligent
     };
-    let mut searches = vec![(Focus::Safety, widest)];
-    searches.extend(iproduct!([Focus::Membership], behaviours.iter().copied()));
+    let mut searches = vec![(PropertyGroup::Safety, widest)];
+    searches.extend(iproduct!(
+        [PropertyGroup::Membership],
+        behaviours.iter().copied()
+    ));
     if may_stop {
-        searches.push((Focus::RecordAge, Behaviour::Any));
+        searches.push((PropertyGroup::RecordAge, Behaviour::Any));
     }
 
     let mut settings = Vec::new();
@@ -496,7 +499,7 @@ fn for_rule(base: &Setting, behaviours: &[Behaviour]) -> Vec<Setting> {
         }
 
         // So is this, because the time bounds assume that no removal is late.
-        if focus == Focus::Safety && shorter_log::trusts_the_past(&setting) {
+        if focus == PropertyGroup::Safety && shorter_log::trusts_the_past(&setting) {
             settings.push(Setting {
                 restarts,
                 delays_removals: true,
@@ -509,10 +512,10 @@ fn for_rule(base: &Setting, behaviours: &[Behaviour]) -> Vec<Setting> {
 
 /// Returns the ways in which a new leader resets its followers. KAFKA-4485 was merged with one that KAFKA-4441
 /// replaced before any release. The simulator runs the user's rule on that base with either.
-fn resets(base: &Setting, start: Start) -> Vec<NewLeaderReset> {
+fn resets(base: &Setting, start: InitialStates) -> Vec<NewLeaderReset> {
     match (base.isr_profile, start, base.own_rule()) {
-        (Post4485, Start::Election, None) => vec![NewLeaderReset::IsrNow],
-        (Post4485, Start::Election, Some(_)) => {
+        (Post4485, InitialStates::Election, None) => vec![NewLeaderReset::IsrNow],
+        (Post4485, InitialStates::Election, Some(_)) => {
             vec![NewLeaderReset::IsrNow, NewLeaderReset::ForgetAll]
         }
         _ => vec![base.reset],

@@ -16,12 +16,12 @@ use itertools::{Itertools, chain};
 use super::plan::Task;
 use super::table::clusters;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
-use crate::check::{ProfileResult, Results};
+use crate::check::{FamilyResults, ProfileResult};
 use crate::isr::counter::Counter;
 use crate::isr::properties::{
     self, COMMITS_RESUME, EARLIER_COMMITS, LIVENESS, LIVENESS_ADVICE, REJOINS_ISR, STAYS_IN_ISR,
 };
-use crate::isr::setting::{Setting, Start};
+use crate::isr::setting::{InitialStates, Setting};
 use crate::text::{counted, listed};
 
 /// A survey compares the fixes of the ticket, so it shows the ticket's promises `g1` and `g2`.
@@ -58,7 +58,7 @@ pub(super) fn origin(setting: &Setting) -> &'static str {
 
 /// Returns the result of a built-in property under a built-in rule; `None` if that was not checked.
 fn result_of<'a>(
-    results: &'a Results,
+    results: &'a FamilyResults,
     counter: &Counter,
     rule: IsrProfile,
 ) -> Option<&'a ProfileResult> {
@@ -72,7 +72,7 @@ fn result_of<'a>(
 }
 
 /// Puts the main results in front of the summary, the most important first.
-pub(super) fn summarize(results: &mut Results) {
+pub(super) fn summarize(results: &mut FamilyResults) {
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
     // A survey that fails must name each violation.
@@ -109,7 +109,7 @@ pub(super) fn summarize(results: &mut Results) {
 }
 
 /// Compares the ticket's fix with the released one and the old rule; `None` unless the searches have shown all of that.
-fn compare_fixes(results: &Results) -> Option<[String; 2]> {
+fn compare_fixes(results: &FamilyResults) -> Option<[String; 2]> {
     let has = |counter, rule: IsrProfile, verdict| {
         result_of(results, counter, rule).filter(|result| result.verdict == verdict)
     };
@@ -131,7 +131,7 @@ fn compare_fixes(results: &Results) -> Option<[String; 2]> {
 }
 
 /// Says which guarantees have a violation that no run of real followers shows, or a bound that needs a rate.
-fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
+fn unconfirmed(results: &FamilyResults) -> impl Iterator<Item = String> {
     results.unconfirmed().map(|cell| {
         let is_about = |counter: &Counter| cell.property == counter.info.name;
 
@@ -163,7 +163,7 @@ fn unconfirmed(results: &Results) -> impl Iterator<Item = String> {
 }
 
 /// Says what can go wrong under a rule: the harm of the first guarantee that it violates. The table has the others.
-fn failure(results: &Results, rule: &str) -> Option<String> {
+fn failure(results: &FamilyResults, rule: &str) -> Option<String> {
     let violated = enforced(results).find(|row| {
         row.promising_profiles_with(Verdict::Violated)
             .contains(&rule)
@@ -266,7 +266,7 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
 }
 
 /// Defines the terms and the profiles of the results, and says what was searched.
-pub(super) fn describe_settings(settings: &[Setting], results: &mut Results) {
+pub(super) fn describe_settings(settings: &[Setting], results: &mut FamilyResults) {
     results.terms = vec![ISR.to_owned()];
     results.terms.extend(for_each_subject(settings, terms_of));
     if results.survey {
@@ -331,10 +331,10 @@ fn cluster_sizes(settings: &[Setting]) -> String {
     }
 }
 
-fn start_words(start: Start) -> &'static str {
+fn start_words(start: InitialStates) -> &'static str {
     match start {
-        Start::Established => "in sync",
-        Start::Election => "with an election",
+        InitialStates::Established => "in sync",
+        InitialStates::Election => "with an election",
     }
 }
 

@@ -9,7 +9,7 @@ use isrlab_checker::Verdict;
 use itertools::Itertools;
 
 use super::finding::Finding;
-use crate::check::{ProfileResult, Request, Sentence};
+use crate::check::{CheckRequest, ProfileResult, Sentence};
 use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::custom::invariant::OWN;
@@ -38,10 +38,10 @@ pub(super) fn clusters(settings: &[&Setting]) -> String {
 
 /// The results of all searches, from which the rows are built.
 pub(super) struct Table<'a> {
-    pub request: &'a Request,
+    pub request: &'a CheckRequest,
     /// The selected settings, without those that only confirm a violation.
     pub settings: &'a [Setting],
-    /// The finding of each cell, in the order of [`Results::matrix`](crate::check::Results::matrix).
+    /// The finding of each cell, in the order of [`FamilyResults::matrix`](crate::check::FamilyResults::matrix).
     pub findings: &'a [Finding],
 }
 

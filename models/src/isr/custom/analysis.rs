@@ -25,7 +25,7 @@ use isrlab_protocol::IsrProfile;
 use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
+use isrlab_sim::spec::invariant::{InvariantSpec, InvariantVariable, StateQuantity};
 use itertools::{Itertools, iproduct};
 
 use crate::error::CheckError;
@@ -165,12 +165,12 @@ impl Named for RuleQuantity {
     }
 }
 
-impl Named for Observed {
+impl Named for InvariantVariable {
     fn label(self) -> &'static str {
         match self {
-            Observed::State(StateQuantity::Lag) => LOG_LAG,
-            Observed::State(quantity) => quantity.name(),
-            Observed::Fault(_) => NAMED_FAULT,
+            InvariantVariable::State(StateQuantity::Lag) => LOG_LAG,
+            InvariantVariable::State(quantity) => quantity.name(),
+            InvariantVariable::Fault(_) => NAMED_FAULT,
         }
     }
 }
@@ -251,7 +251,7 @@ impl Analysis {
     }
 
     /// Adds the premise and the condition of an invariant.
-    pub(crate) fn add_invariant(&mut self, invariant: &Invariant) -> Result<(), CheckError> {
+    pub(crate) fn add_invariant(&mut self, invariant: &InvariantSpec) -> Result<(), CheckError> {
         let key = |key| format!("invariant.{}.{key}", invariant.name);
         if let Some(premise) = &invariant.premise {
             self.add(&key("premise"), premise)?;

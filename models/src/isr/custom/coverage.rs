@@ -12,7 +12,7 @@ use isrlab_protocol::membership::{Clause, ClauseRule, ExpressionRule, FollowerVi
 use isrlab_scenarios::OwnRule;
 use itertools::Itertools;
 
-use crate::check::budget::Budget;
+use crate::check::budget::SearchBudget;
 use crate::isr::bounds::graph::Graph;
 use crate::isr::setting::Setting;
 use crate::isr::step::{advance_with, prepare};
@@ -71,7 +71,7 @@ impl RuleCoverage {
     pub(crate) fn add(
         self: &Arc<Self>,
         graph: &Graph,
-        budget: &Budget<'_>,
+        budget: &SearchBudget<'_>,
     ) -> Result<(), StopReason> {
         let setting = &graph.setting;
         if !self.is_tested_in(setting) {

@@ -6,9 +6,11 @@
 //! In the model there is always a leader. `faults` is the number of followers that may stop or be slow.
 
 use isrlab_protocol::{LeaderSettings, TimeMs};
-use isrlab_sim::spec::invariant::{Invariant, Observed, StateQuantity};
+use isrlab_sim::spec::invariant::{InvariantSpec, InvariantVariable, StateQuantity};
 
-use crate::isr::counter::{Counter, DEFAULTS, Limit, Measurement, Step, Update, violated_if};
+use crate::isr::counter::{
+    Counter, CounterInput, DEFAULTS, Limit, Measurement, Update, violated_if,
+};
 use crate::isr::setting::Setting;
 use crate::isr::state::{State, expand};
 use crate::isr::step::Action;
@@ -51,7 +53,7 @@ enum Status {
 
 /// With `within`, counts the consecutive ticks with the premise and without the condition. Otherwise any such
 /// instant is a violation.
-fn update(step: &Step<'_>, index: usize) -> Measurement {
+fn update(step: &CounterInput<'_>, index: usize) -> Measurement {
     let setting = step.setting;
     let Some(own) = setting.own_invariant() else {
         return Update::Keep.given(false);
@@ -86,7 +88,7 @@ fn update(step: &Step<'_>, index: usize) -> Measurement {
 
 /// Evaluates an invariant for the follower at `index`, `delay_ms` after the time of the state.
 fn status(
-    invariant: &Invariant,
+    invariant: &InvariantSpec,
     index: usize,
     setting: &Setting,
     leader: &LeaderSettings,
@@ -102,7 +104,7 @@ fn status(
     let followers = &state.followers[..setting.followers.into()];
 
     let value_of = |name| {
-        let Observed::State(quantity) = name else {
+        let InvariantVariable::State(quantity) = name else {
             unreachable!("the analysis refuses {name:?}")
         };
         match quantity {

@@ -16,14 +16,14 @@ use isrlab_protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantit
 use isrlab_protocol::{IsrProfile, Profile, TimeMs};
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use itertools::Itertools;
 
 use self::analysis::{Analysis, Compared, Interval, Threshold};
 use super::hidden::{clauses, counts_replicas};
 use super::setting::{Abstraction, Custom, MAX_TICKS, OwnInvariant};
 use crate::error::CheckError;
-use crate::parameter::Values;
+use crate::parameter::ParameterValues;
 use crate::text::seconds;
 
 /// The largest constant in batches. Nine offsets with such gaps, and a new one between them, still fit into a byte.
@@ -45,7 +45,7 @@ const USUAL_BATCHES: i64 = 4;
 
 impl OwnInvariant {
     /// Converts the invariant's `within` into a limit in ticks. Without `within`, the limit is 0.
-    fn new(invariant: &Invariant, lag_time_ms: i64, tick_ms: i64) -> Self {
+    fn new(invariant: &InvariantSpec, lag_time_ms: i64, tick_ms: i64) -> Self {
         let within = invariant.within.as_ref();
         let ticks = within.map_or(0, |within| within.evaluate(&|_| lag_time_ms) / tick_ms);
         OwnInvariant {
@@ -62,9 +62,9 @@ impl Custom {
     pub(super) fn new(
         base: &Profile,
         rule: Option<&(file::Rule, OwnRule)>,
-        invariant: Option<&Invariant>,
+        invariant: Option<&InvariantSpec>,
         lag_time_ms: Option<i64>,
-        values: &Values,
+        values: &ParameterValues,
     ) -> Result<Custom, CheckError> {
         let definitions = &values.definitions;
         let own = rule.map(|(_, own)| own);
@@ -142,7 +142,7 @@ pub(super) fn has_own_durations(rule: &ExpressionRule) -> bool {
 }
 
 /// Returns the limits on a follower's lag: those that the user has given, or else the profile's defaults.
-fn lag_limits(profile: &Profile, values: &Values) -> LagLimits {
+fn lag_limits(profile: &Profile, values: &ParameterValues) -> LagLimits {
     let defaults = &profile.defaults;
     let default_lag_ms = defaults.replica_lag_time_max.as_millis() as i64;
     LagLimits {

@@ -13,7 +13,7 @@
 use isrlab_protocol::expression::{Expression, Operator};
 use isrlab_protocol::membership::{Clause, JoinRule, RuleQuantity};
 
-use crate::isr::setting::{Focus, Setting};
+use crate::isr::setting::{PropertyGroup, Setting};
 
 /// Whether a restart with a shorter log can change the results of the user's rule in this setting.
 pub(crate) fn is_affected(setting: &Setting) -> bool {
@@ -21,7 +21,7 @@ pub(crate) fn is_affected(setting: &Setting) -> bool {
         .custom
         .as_deref()
         .is_some_and(|custom| custom.reads(RuleQuantity::PreviousOffset.name()));
-    sees_loss || (setting.focus == Focus::Safety && trusts_the_past(setting))
+    sees_loss || (setting.focus == PropertyGroup::Safety && trusts_the_past(setting))
 }
 
 /// Whether the form of the user's rule leaves open that each join is at the high watermark, and each member is awaited.

@@ -8,7 +8,7 @@ use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
 
 use crate::isr::counter::Limit;
 use crate::isr::model::{IsrModel, Monitor, MonitoredState};
-use crate::isr::setting::{Behaviour, Focus};
+use crate::isr::setting::{Behaviour, PropertyGroup};
 use crate::isr::state::{Follower, State, UNKNOWN};
 use crate::isr::step::Action;
 use crate::macros::action_kinds_from_variants;
@@ -36,9 +36,9 @@ impl IsrModel {
         if !setting.is_established() {
             variables.push(offset("start of the leader's epoch", state.epoch_start));
         }
-        if setting.focus == Focus::RecordAge {
+        if setting.focus == PropertyGroup::RecordAge {
             variables.push(offset("end of the timed record", state.mark));
-        } else if setting.focus == Focus::Safety && !setting.is_established() {
+        } else if setting.focus == PropertyGroup::Safety && !setting.is_established() {
             variables.push(offset("end of the previous leader's commits", state.mark));
         }
         if self.has_kind("resize") {
@@ -153,7 +153,7 @@ impl Describe for IsrModel {
             "slow-fetch" => (0..setting.followers.into())
                 .any(|index| setting.behaviour_of(index) != Behaviour::Diligent),
             "restart" => setting.restarts,
-            "timed-append" => setting.focus == Focus::RecordAge,
+            "timed-append" => setting.focus == PropertyGroup::RecordAge,
             "commit" => setting.has_hidden_followers(),
             "resize" => setting.has_hidden_followers() && setting.counts_replicas(),
             _ => true,

@@ -16,7 +16,9 @@ pub(super) mod schedule;
 
 use std::ops::Range;
 
-use isrlab_checker::trace::{Change, Message, Step, Trace, Value, Variable, ViolatedProperty};
+use isrlab_checker::trace::{
+    Step, Trace, TraceMessage, Value, Variable, VariableChange, ViolatedProperty,
+};
 use isrlab_protocol::membership::CaughtUp;
 use isrlab_protocol::{IsrProfile, ReplicaSet};
 use itertools::Itertools;
@@ -24,12 +26,12 @@ use strum::VariantNames;
 
 use self::decisions::Decisions;
 use self::offsets::concrete_run;
-use self::schedule::{Schedule, Snapshot};
+use self::schedule::{AbsoluteState, WitnessSchedule};
 use super::counter::{Counter, End, Limit, MemberBehind};
 use super::properties::EARLIER_COMMITS;
-use super::setting::{Setting, Start};
+use super::setting::{InitialStates, Setting};
 use super::state::{BROKER_2_INDEX, State};
-use super::step::{Action, Effect, step};
+use super::step::{Action, StepEvents, step};
 use crate::text::{broker, capitalize, counted, or_unknown};
 
 /// A run at whose end a counter has its largest value. It is a counterexample if that is above the counter's limit.
@@ -64,7 +66,7 @@ impl Witness {
 
     /// Returns the timed events of the run. If a tick is longer than 1 ms, they include the ISR check
     /// of the last tick, because a simulation cannot stop before it.
-    pub fn schedule(&self) -> Schedule {
+    pub fn schedule(&self) -> WitnessSchedule {
         let mut actions = self.actions.clone();
         if self.setting.tick_ms > 1 {
             let (_, last_state) = self.last_step();
@@ -72,15 +74,15 @@ impl Witness {
                 actions.push(Action::Check);
             }
         }
-        Schedule::of(&self.setting, &self.start, &actions)
+        WitnessSchedule::of(&self.setting, &self.start, &actions)
     }
 
     /// Repeats the run, and returns the effect of its last step and its final state.
-    fn last_step(&self) -> (Effect, State) {
+    fn last_step(&self) -> (StepEvents, State) {
         let take = |(_, state), &action| step(&self.setting, &state, action);
         self.actions
             .iter()
-            .fold((Effect::default(), self.start), take)
+            .fold((StepEvents::default(), self.start), take)
     }
 
     /// Returns the index of the first tick that skips a removal, and the slots of the members that stay because of it.
@@ -101,7 +103,7 @@ impl Witness {
 
     /// Returns the story of the run. A pause is one step, and so are all repetitions of a cycle.
     pub(crate) fn trace(&self) -> Trace {
-        let schedule = Schedule::of(&self.setting, &self.start, &self.actions);
+        let schedule = WitnessSchedule::of(&self.setting, &self.start, &self.actions);
         let mut story = Story {
             witness: self,
             states: schedule.states,
@@ -135,7 +137,7 @@ impl Witness {
     }
 
     /// Returns the sentences that explain the last of the run's `states`. The last sentence states the violation.
-    fn conclusion(&self, states: &[Snapshot]) -> Vec<String> {
+    fn conclusion(&self, states: &[AbsoluteState]) -> Vec<String> {
         let setting = &self.setting;
         let last = &states[self.actions.len()];
         let previous = &states[self.actions.len().saturating_sub(1)];
@@ -196,7 +198,7 @@ impl Witness {
 }
 
 /// Returns the first member whose log or last fetch is below the high watermark, after the step from `before`.
-fn member_behind(before: &Snapshot, after: &Snapshot) -> Option<MemberBehind> {
+fn member_behind(before: &AbsoluteState, after: &AbsoluteState) -> Option<MemberBehind> {
     let followers = after.known_leo.iter().zip(&after.actual_leo);
     (1..).zip(followers).find_map(|(slot, (&known, &actual))| {
         let fetch_offset = (known >= 0).then_some(known);
@@ -219,7 +221,7 @@ const LEADER_SLOT: u8 = 0;
 struct Story<'a> {
     witness: &'a Witness,
     /// The state before each action, and the one after the last.
-    states: Vec<Snapshot>,
+    states: Vec<AbsoluteState>,
     /// The decisions of the rule in each action.
     decisions: Vec<Decisions>,
     steps: Vec<Step>,
@@ -231,14 +233,14 @@ impl Story<'_> {
         let setting = &self.witness.setting;
         let state = &self.states[0];
         let mut text = match setting.start {
-            Start::Established if setting.followers == 1 => {
+            InitialStates::Established if setting.followers == 1 => {
                 "Broker 1 is the leader, and its follower, broker 2, is caught up.".to_owned()
             }
-            Start::Established => {
+            InitialStates::Established => {
                 "Broker 1 is the leader, and its followers, brokers 2 and 3, are caught up."
                     .to_owned()
             }
-            Start::Election => {
+            InitialStates::Election => {
                 let follower = |index: usize| {
                     format!("{} {}", broker(index + 1), caught_up(setting, state, index))
                 };
@@ -378,16 +380,15 @@ impl Story<'_> {
         self.steps.push(Step {
             number: self.steps.len(),
             kind: action.map(|action| Action::VARIANTS[action.kind()].to_owned()),
-            message: sender.map(|from| Message {
+            message: sender.map(|from| TraceMessage {
                 from,
                 to: broker(LEADER_SLOT),
                 text: text.clone(),
             }),
             action: text,
-            changed: self
-                .steps
-                .last()
-                .map_or(Vec::new(), |last| Change::between(&last.state, &state)),
+            changed: self.steps.last().map_or(Vec::new(), |last| {
+                VariableChange::between(&last.state, &state)
+            }),
             properties: Vec::new(),
             state,
         });
@@ -435,7 +436,7 @@ fn isr(members: ReplicaSet) -> String {
 }
 
 /// Returns the name and the log end offset of each broker, the leader first.
-fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
+fn log_ends(state: &AbsoluteState) -> impl Iterator<Item = (String, i64)> {
     (0u8..).map(broker).zip(
         [state.log_end_offset]
             .into_iter()
@@ -444,7 +445,7 @@ fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
 }
 
 /// Describes the ISR, the high watermark and the logs, in full sentences.
-fn describe_state(setting: &Setting, state: &Snapshot) -> String {
+fn describe_state(setting: &Setting, state: &AbsoluteState) -> String {
     let others = match state.hidden_members {
         0 if setting.has_hidden_followers() && !setting.counts_replicas() => {
             " with any other followers".to_owned()
@@ -463,7 +464,7 @@ fn describe_state(setting: &Setting, state: &Snapshot) -> String {
 }
 
 /// Says when the follower at `index` last counted as caught up, as a phrase that follows its name.
-fn caught_up(setting: &Setting, state: &Snapshot, index: usize) -> String {
+fn caught_up(setting: &Setting, state: &AbsoluteState, index: usize) -> String {
     match state.caught_up_age[index] {
         Some(0) => "is caught up".to_owned(),
         Some(ticks) => format!("last counted as caught up {} ago", setting.time(ticks)),
@@ -478,8 +479,8 @@ fn caught_up(setting: &Setting, state: &Snapshot, index: usize) -> String {
 pub(super) fn describe_action(
     setting: &Setting,
     action: Action,
-    before: &Snapshot,
-    after: &Snapshot,
+    before: &AbsoluteState,
+    after: &AbsoluteState,
     decisions: &Decisions,
 ) -> String {
     let removed = before.isr.without(after.isr);
@@ -541,8 +542,8 @@ pub(super) fn describe_action(
 fn describe_fetch(
     setting: &Setting,
     slot: u8,
-    before: &Snapshot,
-    after: &Snapshot,
+    before: &AbsoluteState,
+    after: &AbsoluteState,
     decisions: &Decisions,
 ) -> String {
     let index = usize::from(slot) - 1;
@@ -588,7 +589,7 @@ fn describe_fetch(
 fn describe_removed(
     setting: &Setting,
     slot: usize,
-    before: &Snapshot,
+    before: &AbsoluteState,
     decisions: &Decisions,
 ) -> String {
     let age = caught_up(setting, before, slot - 1);

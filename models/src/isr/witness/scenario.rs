@@ -18,10 +18,12 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
 
-use super::schedule::{CHECK_AT_MICROS, EVENT_SPACING_MICROS, Schedule, Snapshot, TimedEvent};
+use super::schedule::{
+    AbsoluteState, CHECK_AT_MICROS, EVENT_SPACING_MICROS, TimedEvent, WitnessSchedule,
+};
 use super::{Witness, describe_action};
 use crate::isr::properties::EARLIER_COMMITS;
-use crate::isr::setting::{Setting, Start};
+use crate::isr::setting::{InitialStates, Setting};
 use crate::isr::state::{BROKER_2_SLOT, UNKNOWN};
 use crate::isr::step::Action;
 use crate::replay::{ReplayError, timed_step};
@@ -103,7 +105,7 @@ struct Timing {
 
 impl Timing {
     /// Samples after each event if a tick is 1 ms, and otherwise twice in a tick.
-    fn of(witness: &Witness, schedule: &Schedule) -> Timing {
+    fn of(witness: &Witness, schedule: &WitnessSchedule) -> Timing {
         let setting = &witness.setting;
         if setting.tick_ms == 1 {
             let last_event = schedule.events.last().map_or(0, |timed| timed.micros);
@@ -130,7 +132,7 @@ impl Timing {
 /// Returns the scenario that takes the steps of a witness under a built-in profile.
 fn scenario_file(
     witness: &Witness,
-    schedule: &Schedule,
+    schedule: &WitnessSchedule,
     profile: &Profile,
     timing: Timing,
 ) -> ScenarioFile {
@@ -170,7 +172,7 @@ fn scenario_file(
 }
 
 /// Returns the scenario's `about` text: the property, the result and each step.
-fn describe_run(trace: &Trace, schedule: &Schedule, timing: Timing) -> String {
+fn describe_run(trace: &Trace, schedule: &WitnessSchedule, timing: Timing) -> String {
     let setting = &schedule.setting;
     let statement = &trace.violated.statement;
     let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
@@ -186,7 +188,7 @@ fn describe_run(trace: &Trace, schedule: &Schedule, timing: Timing) -> String {
 }
 
 /// Returns the model's limits under Kafka's names, and the settings that decide how long each fetch waits.
-fn broker_settings(schedule: &Schedule) -> Settings {
+fn broker_settings(schedule: &WitnessSchedule) -> Settings {
     let setting = &schedule.setting;
     let limits = setting.leader().lag;
     let lag_time = <Duration>::from_millis(limits.time_max.as_millis().unsigned_abs());
@@ -235,7 +237,7 @@ fn links() -> [(String, Link); 2] {
 const ELECTION_MICROS: u64 = 1_000_000;
 
 /// Continues a run with the election of broker 2, which lacks a record that the previous leader committed.
-fn add_loss(file: &mut ScenarioFile, schedule: &Schedule, timing: Timing) {
+fn add_loss(file: &mut ScenarioFile, schedule: &WitnessSchedule, timing: Timing) {
     let Timing { sample_every, end } = timing;
     let last = schedule.states.last().expect("a schedule has a start");
     let about = file.about.get_or_insert_default();
@@ -348,7 +350,7 @@ fn broker_ids(slots: ReplicaSet) -> Vec<i32> {
 }
 
 /// Returns the leader with the time of its first ISR check, and then the followers with their scripted fetches.
-fn brokers(schedule: &Schedule) -> Vec<Broker> {
+fn brokers(schedule: &WitnessSchedule) -> Vec<Broker> {
     let setting = &schedule.setting;
     let ticks_until_check = (setting.period - schedule.start.phase) % setting.period;
     let first_check = ticks_to_micros(setting, ticks_until_check) + CHECK_AT_MICROS;
@@ -386,7 +388,7 @@ struct ScriptedFetch {
 }
 
 /// Returns the fetches of the follower in `slot`.
-fn fetches(schedule: &Schedule, slot: u8) -> Vec<ScriptedFetch> {
+fn fetches(schedule: &WitnessSchedule, slot: u8) -> Vec<ScriptedFetch> {
     let index = usize::from(slot) - 1;
     let mut fetches: Vec<ScriptedFetch> = Vec::new();
     for timed in &schedule.events {
@@ -409,7 +411,7 @@ fn fetches(schedule: &Schedule, slot: u8) -> Vec<ScriptedFetch> {
 }
 
 /// Returns a topic with one partition, in the initial state of the run.
-fn topic(schedule: &Schedule) -> Topic {
+fn topic(schedule: &WitnessSchedule) -> Topic {
     let followers = &schedule.start.followers[..schedule.setting.followers.into()];
     let replicas = vec![broker_ids(ReplicaSet::first(followers.len() + 1))];
     let topic = Topic {
@@ -417,12 +419,12 @@ fn topic(schedule: &Schedule) -> Topic {
         replicas,
         ..Topic::default()
     };
-    if schedule.setting.start == Start::Established {
+    if schedule.setting.start == InitialStates::Established {
         return topic;
     }
 
     // A new leader starts with the offsets and times from before its election.
-    let Snapshot {
+    let AbsoluteState {
         log_end_offset,
         isr,
         ref actual_leo,
@@ -451,7 +453,7 @@ fn topic(schedule: &Schedule) -> Topic {
 }
 
 /// Returns a producer that makes the appends of the run; `None` if there are none.
-fn producer(schedule: &Schedule) -> Option<Producer> {
+fn producer(schedule: &WitnessSchedule) -> Option<Producer> {
     let appends = schedule
         .events
         .iter()
@@ -483,7 +485,7 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
 }
 
 /// Expects the times at which a follower leaves and joins the ISR. Returns `None` if it does neither.
-fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
+fn expect_isr_changes(schedule: &WitnessSchedule, slot: usize) -> Option<Expect> {
     let has_left = |timed: &&TimedEvent| timed.before.isr.without(timed.after.isr).contains(slot);
     let has_joined = |timed: &&TimedEvent| timed.after.isr.without(timed.before.isr).contains(slot);
     let removals = schedule.events.iter().filter(has_left).collect_vec();
@@ -518,7 +520,7 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
 }
 
 /// Expects the model's state at the first sample after each event. A sample sees only the last event before it.
-fn expect_states(schedule: &Schedule, timing: Timing) -> Vec<Expect> {
+fn expect_states(schedule: &WitnessSchedule, timing: Timing) -> Vec<Expect> {
     let mut expectations = Vec::new();
     for (index, timed) in schedule.events.iter().enumerate() {
         let sampled_at = timing.sample_after(timed);

@@ -10,7 +10,7 @@ use isrlab_protocol::{LogOffsets, Offset, ReplicaSet};
 
 use super::decisions::Decisions;
 use super::offsets::concrete_run;
-use crate::isr::setting::{Setting, Start};
+use crate::isr::setting::{InitialStates, Setting};
 use crate::isr::state::{Expanded, NOW, State};
 use crate::isr::step::{Action, advance};
 
@@ -23,9 +23,9 @@ pub struct TimedEvent {
     /// The action, never [`Action::Tick`]. The states have the real size of an append or a read.
     pub action: Action,
     /// The state in which the action is taken.
-    pub before: Snapshot,
+    pub before: AbsoluteState,
     /// The state that the action leads to.
-    pub after: Snapshot,
+    pub after: AbsoluteState,
     pub(crate) decisions: Decisions,
 }
 
@@ -38,7 +38,7 @@ pub(crate) const EVENT_SPACING_MICROS: u64 = 100;
 
 /// A state with offsets from the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Snapshot {
+pub struct AbsoluteState {
     /// The number of ticks since the start of the path.
     pub tick: u32,
     /// The leader's log end offset, in records.
@@ -59,9 +59,9 @@ pub struct Snapshot {
     pub caught_up_age: Vec<Option<i64>>,
 }
 
-impl Snapshot {
+impl AbsoluteState {
     /// Takes a snapshot in which the log starts at `base`. Unknown offsets stay −1.
-    fn of(setting: &Setting, expanded: &Expanded, base: Offset) -> Snapshot {
+    fn of(setting: &Setting, expanded: &Expanded, base: Offset) -> AbsoluteState {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
         let tracked = |index: usize| *expanded.leader.follower(index + 1);
@@ -75,7 +75,7 @@ impl Snapshot {
             is_exact.then_some(age)
         };
 
-        Snapshot {
+        AbsoluteState {
             tick: tick as u32,
             log_end_offset: offset(expanded.leader.log_end_offset()),
             high_watermark: offset(expanded.leader.high_watermark()),
@@ -97,12 +97,12 @@ impl Snapshot {
 
 /// The timed events of a path.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Schedule {
+pub struct WitnessSchedule {
     /// The model that the path belongs to.
     pub setting: Setting,
     pub(crate) start: State,
     /// The state before each action, and the one after the last.
-    pub(crate) states: Vec<Snapshot>,
+    pub(crate) states: Vec<AbsoluteState>,
     /// The decisions of the rule in each action.
     pub(crate) decisions: Vec<Decisions>,
     /// The decisions for the high watermark in the initial state, which a new leader has already evaluated.
@@ -113,7 +113,7 @@ pub struct Schedule {
     pub events: Vec<TimedEvent>,
 }
 
-impl Schedule {
+impl WitnessSchedule {
     /// Whether a fetch waits at the leader, and reads a later append.
     pub(super) fn has_late_read(&self) -> bool {
         let mut actions = self.events.iter().map(|timed| timed.action);
@@ -124,7 +124,7 @@ impl Schedule {
     ///
     /// # Panics
     /// If no offsets fit the path. They fit the path of each [`Witness`](super::Witness).
-    pub(crate) fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
+    pub(crate) fn of(setting: &Setting, start: &State, actions: &[Action]) -> WitnessSchedule {
         let followers = usize::from(setting.followers);
         let run = concrete_run(setting, start, actions).expect("the path is possible");
 
@@ -134,17 +134,17 @@ impl Schedule {
         let mut base_offset = log_ends
             .copied()
             .fold(initial.leader.high_watermark(), Offset::min);
-        if setting.custom.is_some() && setting.start == Start::Election {
+        if setting.custom.is_some() && setting.start == InitialStates::Election {
             // An unknown offset must be further behind than every constant.
             base_offset -= setting.records(setting.abstraction().beyond_constants());
         }
 
-        let mut states = vec![Snapshot::of(setting, initial, base_offset)];
+        let mut states = vec![AbsoluteState::of(setting, initial, base_offset)];
         let mut decisions = Vec::new();
         let mut events = Vec::new();
         let mut within_tick = 0;
         for (index, &action) in actions.iter().enumerate() {
-            let after = Snapshot::of(setting, &run[index + 1], base_offset);
+            let after = AbsoluteState::of(setting, &run[index + 1], base_offset);
             let decided = Decisions::of(setting, action, &run[index], &run[index + 1], base_offset);
             within_tick = match action {
                 Action::Tick => 0,
@@ -169,7 +169,7 @@ impl Schedule {
             decisions.push(decided);
         }
 
-        Schedule {
+        WitnessSchedule {
             setting: setting.clone(),
             start: *start,
             states,

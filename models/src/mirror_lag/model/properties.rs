@@ -14,7 +14,7 @@ use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
 use super::MirrorLag;
 use crate::lag::{MONOTONE, RISE_IS_REAL};
 use crate::mirror_lag::constants::RESPONSES_TO_SETTLE;
-use crate::mirror_lag::state::{Entry, MirrorState};
+use crate::mirror_lag::state::{MirrorState, SourceEntry};
 use crate::property::{PropertyDef, shared};
 use crate::text::or_unknown;
 
@@ -34,20 +34,20 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         explain: explain_rise,
     },
     PropertyDef {
-        info: shared(Property::LagReachesZero),
+        info: shared(Property::ReachesZero),
         premise: is_settled,
         holds: |model, state| !is_settled(model, state) || state.reported() == Some(0),
         explain: explain_lag,
     },
     PropertyDef {
-        info: shared(Property::LagNeverNegative),
+        info: shared(Property::NeverNegative),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         // This is wider than the premise. A lag from a deleted topic counts as no test, but must not be negative.
         holds: |_, state| state.reported().is_none_or(|lag| lag >= 0),
         explain: explain_lag,
     },
     PropertyDef {
-        info: shared(Property::LagNeverUnderstated),
+        info: shared(Property::NeverUnderstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
             // The meter cannot know of later records. This is the true end offset at its reading, whereas `meter_leo`
@@ -64,7 +64,7 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         },
     },
     PropertyDef {
-        info: shared(Property::LagNeverOverstated),
+        info: shared(Property::NeverOverstated),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         // `MirrorLag::record_end_offset` compares each new lag with `lag_limit`. The backlog may shrink afterwards.
         holds: |_, state| !state.lag_exceeded_limit,
@@ -134,7 +134,7 @@ const FRESH: PropertyDef<MirrorLag> = PropertyDef {
     info: PropertyInfo::guarantee(
         "fresh",
         "the end offset behind a lag is at most 3 ticks old",
-        Property::LagNeverUnderstated.premise(),
+        Property::NeverUnderstated.premise(),
     ),
     premise: |_, state| lag_of_this_topic(state).is_some(),
     holds: |_, state| lag_of_this_topic(state).is_none() || state.leo_age <= FRESH_AGE_MAX,
@@ -165,7 +165,7 @@ fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
 /// since. A profile that reads the flushed offset also needs the last flush.
 fn is_settled(model: &MirrorLag, state: &MirrorState) -> bool {
     state.is_done()
-        && state.log.contains(&Entry::InTarget)
+        && state.log.contains(&SourceEntry::InTarget)
         && state.responses_since_done == RESPONSES_TO_SETTLE
         && (!model.profile.reads_flushes() || state.flushed_offset == state.task.committable())
 }

@@ -32,13 +32,13 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         explain: explain_rise,
     },
     PropertyDef {
-        info: shared(Property::LagReachesZero),
+        info: shared(Property::ReachesZero),
         premise: is_drained,
         holds: |model, state| !is_drained(model, state) || model.lag_if_reported(state) == Some(0),
         explain: explain_lag,
     },
     PropertyDef {
-        info: shared(Property::LagExact),
+        info: shared(Property::Exact),
         premise: has_current_inputs,
         holds: |model, state| {
             !has_current_inputs(model, state)
@@ -47,13 +47,13 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         explain: explain_lag,
     },
     PropertyDef {
-        info: shared(Property::LagNeverNegative),
+        info: shared(Property::NeverNegative),
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| model.lag_if_reported(state).is_none_or(|lag| lag >= 0),
         explain: explain_lag,
     },
     PropertyDef {
-        info: shared(Property::LagNeverUnderstated),
+        info: shared(Property::NeverUnderstated),
         premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| {
             model
@@ -78,7 +78,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         info: PropertyInfo::guarantee(
             "start-offset-in-log",
             "while records are in flight, the leader's start offset is at least the log's",
-            Property::NoRecordSkipped.premise(),
+            Property::NoRecordLost.premise(),
         ),
         premise: |_, state| state.start_offset < state.end_offset,
         holds: |_, state| state.start_offset >= state.log_start.min(state.end_offset),
@@ -89,7 +89,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
         },
     },
     PropertyDef {
-        info: shared(Property::NoRecordSkipped),
+        info: shared(Property::NoRecordLost),
         premise: |_, state| state.leader_is_current() && state.end_offset > 0,
         holds: |_, state| !state.leader_is_current() || lost_record(state).is_none(),
         explain: |_, _, state| {

@@ -16,7 +16,7 @@ use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::profile::TimestampCondition;
-use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
+use super::state::{RECORDS_MAX, StoredEntry, TimestampState, WRAPPING};
 use crate::error::CheckError;
 use crate::parameter::in_range;
 use crate::text::counted;
@@ -71,13 +71,13 @@ const EPOCH_MAX: u32 = 3;
 
 /// The model of one profile within one bound.
 #[derive(Clone)]
-pub(crate) struct Timestamps {
+pub(crate) struct TimestampModel {
     pub(super) rules: TimestampRules,
     pub(super) condition: TimestampCondition,
     pub(super) constants: TimestampConstants,
 }
 
-impl Timestamps {
+impl TimestampModel {
     /// Fails if a constant is out of range.
     pub(crate) fn new(
         rules: TimestampRules,
@@ -177,7 +177,7 @@ impl Timestamps {
             ..*state
         };
         for record in &added {
-            next.append(Entry {
+            next.append(StoredEntry {
                 sent: times[record.index],
                 stored: record.timestamp,
                 clock,
@@ -205,7 +205,7 @@ impl Timestamps {
     }
 }
 
-impl Model for Timestamps {
+impl Model for TimestampModel {
     type State = TimestampState;
     type Action = TimestampAction;
 

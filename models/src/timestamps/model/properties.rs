@@ -13,16 +13,16 @@ use isrlab_protocol::properties::{Checked, Property};
 use isrlab_protocol::timestamp::TimeIndex;
 use itertools::Itertools;
 
-use super::Timestamps;
+use super::TimestampModel;
 use crate::property::{PropertyDef, shared};
-use crate::timestamps::state::{Entry, TimestampState, time};
+use crate::timestamps::state::{StoredEntry, TimestampState, time};
 
 /// The premise of the lookups. In a sorted log, both ways to search are trivially right.
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
 /// Defines a guarantee that is checked at each append, as in runs.
 ///
-/// `Timestamps::produce` calls `Append::check`, and leaves its results in `state.checked`.
+/// `TimestampModel::produce` calls `Append::check`, and leaves its results in `state.checked`.
 macro_rules! of_append {
     ($property:ident, $explain:expr) => {
         PropertyDef {
@@ -37,14 +37,14 @@ macro_rules! of_append {
     };
 }
 
-const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
+const CREATE_TIME: [PropertyDef<TimestampModel>; 2] = [
     of_append!(CreateTimeWithinLimits, explain_outside_limits),
     of_append!(RejectedLeavesLog, explain_kept),
 ];
 
-const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
+const LOG_APPEND_TIME: [PropertyDef<TimestampModel>; 2] = [
     PropertyDef {
-        info: shared(Property::LogAppendTimeMonotonic),
+        info: shared(Property::LogAppendTimeHolds),
         premise: |_, state| neighbours(state, Epochs::Same).next().is_some(),
         holds: |_, state| neighbours(state, Epochs::Same).all(is_monotonic),
         explain: explain_fall,
@@ -61,16 +61,16 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     },
 ];
 
-const BATCHES: [PropertyDef<Timestamps>; 4] = [
+const BATCHES: [PropertyDef<TimestampModel>; 4] = [
     of_append!(ValidIsAccepted, |_, _, _| {
         "Every time in the rejected batch is valid.".into()
     }),
-    of_append!(WholeBatch, explain_kept),
+    of_append!(WholeBatchOrNothing, explain_kept),
     of_append!(RecordTime, explain_record_times),
     of_append!(BatchTime, explain_batch_time),
 ];
 
-const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
+const LOOKUPS: [PropertyDef<TimestampModel>; 2] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "index-lookup",
@@ -94,7 +94,9 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
 ];
 
 /// Returns the properties that apply to a model.
-pub(crate) fn of(model: &Timestamps) -> impl Iterator<Item = &'static PropertyDef<Timestamps>> {
+pub(crate) fn of(
+    model: &TimestampModel,
+) -> impl Iterator<Item = &'static PropertyDef<TimestampModel>> {
     let of_type = if model.is_create_time() {
         &CREATE_TIME
     } else {
@@ -111,14 +113,14 @@ enum Epochs {
 }
 
 /// Returns the pairs of neighbouring records whose epochs have this relation, each with the earlier record first.
-fn neighbours(state: &TimestampState, epochs: Epochs) -> impl Iterator<Item = &[Entry]> {
+fn neighbours(state: &TimestampState, epochs: Epochs) -> impl Iterator<Item = &[StoredEntry]> {
     state.records().windows(2).filter(move |pair| match epochs {
         Epochs::Same => pair[0].epoch == pair[1].epoch,
         Epochs::Different => pair[0].epoch != pair[1].epoch,
     })
 }
 
-fn is_monotonic(pair: &[Entry]) -> bool {
+fn is_monotonic(pair: &[StoredEntry]) -> bool {
     log_append_time_is_monotonic(pair[0].stored, pair[1].stored)
 }
 
@@ -130,7 +132,7 @@ fn is_out_of_order(state: &TimestampState) -> bool {
 }
 
 /// A way to find the offset of the first record at or after a time.
-type Search = fn(&[Entry], TimeMs) -> Option<usize>;
+type Search = fn(&[StoredEntry], TimeMs) -> Option<usize>;
 
 /// A time for which a search finds another offset than a scan of the whole log.
 struct WrongLookup {
@@ -161,7 +163,7 @@ fn wrong_lookup(state: &TimestampState, search: Search) -> Option<WrongLookup> {
 }
 
 /// Searches like Kafka: a time index of the running maximum of whole batches gives the offset to start at.
-fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
+fn by_running_maximum(records: &[StoredEntry], time: TimeMs) -> Option<usize> {
     let mut index = TimeIndex::default();
     for (offset, entry) in records.iter().enumerate() {
         let is_last = entry.batch_index + 1 == entry.batch_size;
@@ -172,19 +174,19 @@ fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
 }
 
 /// Searches by bisection, which assumes sorted timestamps.
-fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
+fn by_binary_search(records: &[StoredEntry], time: TimeMs) -> Option<usize> {
     let offset = records.partition_point(|entry| entry.stored < time);
     (offset < records.len()).then_some(offset)
 }
 
 /// Names a stored time that the leader should have rejected.
 fn explain_outside_limits(
-    model: &Timestamps,
+    model: &TimestampModel,
     before: &TimestampState,
     state: &TimestampState,
 ) -> String {
     let is_valid =
-        |entry: &Entry| create_time_within_limits(&model.policy(), entry.stored, entry.clock);
+        |entry: &StoredEntry| create_time_within_limits(&model.policy(), entry.stored, entry.clock);
     let Some(entry) = state.records().iter().find(|entry| !is_valid(entry)) else {
         return explain_kept(model, before, state);
     };
@@ -195,7 +197,11 @@ fn explain_outside_limits(
 }
 
 /// Lists the sent and the stored time of each record in the last batch.
-fn explain_record_times(_: &Timestamps, before: &TimestampState, state: &TimestampState) -> String {
+fn explain_record_times(
+    _: &TimestampModel,
+    before: &TimestampState,
+    state: &TimestampState,
+) -> String {
     let batch = state.records()[before.length.into()..].iter();
     let mut sentences = batch.map(|entry| {
         format!(
@@ -209,7 +215,7 @@ fn explain_record_times(_: &Timestamps, before: &TimestampState, state: &Timesta
 
 /// Names the wrong time of the last batch: the one in its header, or else the one for the time index.
 fn explain_batch_time(
-    model: &Timestamps,
+    model: &TimestampModel,
     before: &TimestampState,
     state: &TimestampState,
 ) -> String {
@@ -239,7 +245,7 @@ fn explain_lookup(state: &TimestampState, search: Search) -> String {
     format!("A search for the time {time} finds {found}, but should find {right}.")
 }
 
-fn explain_fall(_: &Timestamps, _: &TimestampState, state: &TimestampState) -> String {
+fn explain_fall(_: &TimestampModel, _: &TimestampState, state: &TimestampState) -> String {
     let pair = state
         .records()
         .windows(2)
@@ -250,7 +256,7 @@ fn explain_fall(_: &Timestamps, _: &TimestampState, state: &TimestampState) -> S
     format!("LogAppendTime fell from {from} to {to}.")
 }
 
-fn explain_kept(_: &Timestamps, before: &TimestampState, state: &TimestampState) -> String {
+fn explain_kept(_: &TimestampModel, before: &TimestampState, state: &TimestampState) -> String {
     let kept = state.length - before.length;
     format!("The log keeps {kept} of the batch's records.")
 }

@@ -7,7 +7,7 @@ use strum::VariantNames;
 
 /// Walks right or up from the origin, within `side` by `side` points.
 #[derive(Clone, Debug)]
-pub(crate) struct Grid {
+pub(crate) struct GridModel {
     pub side: u32,
     /// Points with at least this sum of coordinates violate the property `near`.
     pub near: u32,
@@ -15,7 +15,7 @@ pub(crate) struct Grid {
     pub trap: Option<(u32, u32)>,
 }
 
-impl Grid {
+impl GridModel {
     pub(crate) fn new(side: u32) -> Self {
         Self {
             side,
@@ -36,7 +36,7 @@ pub(crate) enum Walk {
 const BEGUN: &str = "the walk has begun";
 const OUTSIDE: &str = "the walk is outside";
 
-impl Model for Grid {
+impl Model for GridModel {
     type State = (u32, u32);
     type Action = Walk;
 
@@ -60,7 +60,7 @@ impl Model for Grid {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("near", |grid: &Grid, (x, y)| x + y < grid.near),
+            Property::always("near", |grid: &GridModel, (x, y)| x + y < grid.near),
             Property::always("true", |_, _| true),
             Property::always("never-asked", |_, _| true),
             Property::sometimes(BEGUN, |_, (x, y)| x + y > 0),
@@ -69,7 +69,7 @@ impl Model for Grid {
     }
 }
 
-impl Describe for Grid {
+impl Describe for GridModel {
     const MAX_STATES_IF_VIOLATED: u64 = 5_000;
 
     fn property_info(&self) -> Vec<PropertyInfo> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use isrlab_checker::{Limits, StopReason, Verdict, check};
 
-use super::grid::Grid;
+use super::grid::GridModel;
 
 fn max_states(states: u64) -> Limits {
     Limits {
@@ -15,9 +15,9 @@ fn max_states(states: u64) -> Limits {
 
 #[test]
 fn a_stopped_search_keeps_its_counterexamples() {
-    let grid = Grid {
+    let grid = GridModel {
         near: 3,
-        ..Grid::new(2000)
+        ..GridModel::new(2000)
     };
     let report = check(&grid, &max_states(10_000), &mut |_| ());
     assert_eq!(
@@ -31,9 +31,9 @@ fn a_stopped_search_keeps_its_counterexamples() {
 #[test]
 fn a_search_stops_once_all_wanted_properties_are_violated() {
     let search = |names: &[&str]| {
-        let grid = Grid {
+        let grid = GridModel {
             near: 3,
-            ..Grid::new(10)
+            ..GridModel::new(10)
         };
         let limits = Limits {
             until_violated: names.iter().map(|&name| name.to_owned()).collect(),
@@ -60,22 +60,22 @@ fn an_interrupt_stops_a_search() {
         interrupt: Some(Arc::new(true.into())),
         ..Limits::default()
     };
-    let report = check(&Grid::new(2000), &limits, &mut |_| ());
+    let report = check(&GridModel::new(2000), &limits, &mut |_| ());
     assert_eq!(report.stopped, Some(StopReason::Interrupt));
 }
 
 #[test]
 fn a_limit_that_is_just_enough_is_no_limit() {
-    let report = check(&Grid::new(30), &max_states(900), &mut |_| ());
+    let report = check(&GridModel::new(30), &max_states(900), &mut |_| ());
     assert_eq!((report.distinct_states, report.stopped), (900, None));
 }
 
 #[test]
 #[should_panic(expected = "stepped into the trap")]
 fn a_panic_of_the_model_comes_through() {
-    let grid = Grid {
+    let grid = GridModel {
         trap: Some((100, 100)),
-        ..Grid::new(300)
+        ..GridModel::new(300)
     };
     check(&grid, &Limits::default(), &mut |_| ());
 }
@@ -83,7 +83,7 @@ fn a_panic_of_the_model_comes_through() {
 #[test]
 fn progress_ends_at_the_total_count() {
     let mut last = 0;
-    check(&Grid::new(100), &Limits::default(), &mut |states| {
+    check(&GridModel::new(100), &Limits::default(), &mut |states| {
         last = states
     });
     assert_eq!(last, 10_000);
@@ -92,9 +92,9 @@ fn progress_ends_at_the_total_count() {
 #[test]
 fn a_large_search_without_limits_stops_only_after_a_violation() {
     let states = |near| {
-        let grid = Grid {
+        let grid = GridModel {
             near,
-            ..Grid::new(100)
+            ..GridModel::new(100)
         };
         let report = check(&grid, &Limits::default(), &mut |_| ());
         (report.distinct_states, report.stopped)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use isrlab_checker::{Limits, StopReason, Verdict, check};
 use stateright::{Checker, Model, Property};
 
-use super::grid::Grid;
+use super::grid::GridModel;
 
 /// A property by name.
 type Named = (&'static str, fn(&Walks, &(u32, u32)) -> bool);
@@ -16,7 +16,7 @@ type Named = (&'static str, fn(&Walks, &(u32, u32)) -> bool);
 /// A walk with the properties that a test gives it.
 #[derive(Clone)]
 struct Walks {
-    grid: Grid,
+    grid: GridModel,
     properties: Vec<Named>,
     eventually: bool,
 }
@@ -24,7 +24,7 @@ struct Walks {
 impl Walks {
     fn new(side: u32, properties: &[Named]) -> Self {
         Self {
-            grid: Grid::new(side),
+            grid: GridModel::new(side),
             properties: properties.to_vec(),
             eventually: false,
         }
@@ -81,9 +81,9 @@ fn a_search_that_was_cut_short_passes_in_stateright_and_is_inconclusive_here() {
     assert!(checker.is_done());
     checker.assert_properties();
 
-    let grid = Grid {
+    let grid = GridModel {
         near: 1000,
-        ..Grid::new(1500)
+        ..GridModel::new(1500)
     };
     let limits = Limits {
         max_states: Some(210),
@@ -112,9 +112,9 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
     assert_eq!(path(&[("near", near)]), 3);
     assert!(path(&[("near", near), ("true", yes)]) > 20);
 
-    let grid = Grid {
+    let grid = GridModel {
         near: 2,
-        ..Grid::new(20)
+        ..GridModel::new(20)
     };
     let report = check(&grid, &Limits::default(), &mut |_| ());
     let near = report.property("near").expect("a property");
@@ -133,7 +133,7 @@ fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
         .join();
     assert_eq!(checker.unique_state_count(), (side * side) as usize);
 
-    let grid = Grid::new(3000);
+    let grid = GridModel::new(3000);
     let limits = Limits {
         timeout: Some(Duration::from_millis(20)),
         ..Limits::default()
@@ -171,7 +171,7 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
     let checker = Walks::new(30, &[]).checker().spawn_bfs().join();
     assert!(checker.unique_state_count() < 5);
 
-    let report = check(&Grid::new(30), &Limits::default(), &mut |_| ());
+    let report = check(&GridModel::new(30), &Limits::default(), &mut |_| ());
     assert_eq!((report.distinct_states, report.depth), (900, Some(59)));
     let verdicts: Vec<_> = report
         .properties
@@ -186,7 +186,7 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
 
 #[test]
 fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
-    let report = check(&Grid::new(10), &Limits::default(), &mut |_| ());
+    let report = check(&GridModel::new(10), &Limits::default(), &mut |_| ());
     let taken: Vec<_> = report
         .actions
         .iter()
@@ -211,9 +211,9 @@ fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
 
 #[test]
 fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
-    let checker = isrlab_checker::Checker::new(Grid {
+    let checker = isrlab_checker::Checker::new(GridModel {
         near: 4,
-        ..Grid::new(10)
+        ..GridModel::new(10)
     })
     .unwrap();
     let run = |limits: Limits| checker.run(&limits, &mut |_| ());

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use isrlab_checker::{Limits, Report, StopReason, Verdict, check};
 
-use super::grid::Grid;
+use super::grid::GridModel;
 
 /// The queue grows for half of the 90,000 states, so the search starts again.
 const SIDE: u32 = 300;
@@ -32,9 +32,9 @@ fn on_threads(threads: usize, limits: Limits) -> Limits {
 
 /// Returns the report of two threads, after comparing it with that of one.
 fn compare(near: u32, limits: Limits) -> Report {
-    let grid = Grid {
+    let grid = GridModel {
         near,
-        ..Grid::new(SIDE)
+        ..GridModel::new(SIDE)
     };
     let one = check(&grid, &limits, &mut |_| ());
 
@@ -75,9 +75,9 @@ fn a_search_stops_at_the_same_limit_on_states() {
 
 #[test]
 fn an_interrupt_keeps_the_violations_from_before_the_restart() {
-    let grid = Grid {
+    let grid = GridModel {
         near: 3,
-        ..Grid::new(10_000)
+        ..GridModel::new(10_000)
     };
     let interrupt = Arc::new(AtomicBool::new(false));
     let limits = Limits {

@@ -10,7 +10,7 @@ use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::summary::{Bottleneck, LimitKind, MetricId, OperationSummary};
 use itertools::Itertools;
 
-use crate::document::{Block, Cell};
+use crate::document::{Block, TableCell};
 use crate::group::grouped;
 use crate::human::{self, bytes, counted, measured, ms};
 use crate::run_log::{Details, RunDetails, oversized_topics};
@@ -45,7 +45,7 @@ pub(crate) fn blocks(details: &Details, which_run: &str) -> Vec<Block> {
 }
 
 /// Returns a row for the longest bottleneck of each kind.
-fn bottleneck_rows(run: &RunDetails) -> Vec<[Cell; 4]> {
+fn bottleneck_rows(run: &RunDetails) -> Vec<[TableCell; 4]> {
     // Followers, producers and consumers have different buffers, so each gets a row.
     let groups = grouped(bottlenecks(run).map(|bottleneck| {
         let buffers = match bottleneck.kind {
@@ -58,15 +58,15 @@ fn bottleneck_rows(run: &RunDetails) -> Vec<[Cell; 4]> {
     let rows = groups.into_iter().map(|(_, group)| {
         let longest = &group[0];
         let more = if group.len() > 1 {
-            Cell::count(group.len() - 1)
+            TableCell::count(group.len() - 1)
         } else {
-            Cell::default()
+            TableCell::default()
         };
         [
-            Cell::from(&longest.name),
-            Cell::number(Some(ms(longest.time.as_nanos())), measured),
+            TableCell::from(&longest.name),
+            TableCell::number(Some(ms(longest.time.as_nanos())), measured),
             more,
-            Cell::from(longest.setting.clone().unwrap_or_default()),
+            TableCell::from(longest.setting.clone().unwrap_or_default()),
         ]
     });
     rows.collect()

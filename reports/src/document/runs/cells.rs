@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_runner::estimates::wilson_interval;
-use isrlab_runner::{CellResult, Outcome, Results};
+use isrlab_runner::{CellResult, Outcome, PlanResults};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
-use crate::document::{Cell, Mark};
+use crate::document::{Mark, TableCell};
 use crate::human::{count, counted, share};
 
 /// The fewest seeds for an estimate of the failure rate. With fewer, Wilson's upper limit is below the exact one.
@@ -23,7 +23,7 @@ pub(super) struct CellMarks {
 }
 
 impl CellMarks {
-    pub(super) fn of(results: &Results) -> Self {
+    pub(super) fn of(results: &PlanResults) -> Self {
         let totals = results.checks.iter();
         let by_cell = totals.filter_map(|total| Some((total.cell?, total)));
         let by_cell = by_cell.into_group_map();
@@ -55,9 +55,9 @@ impl CellMarks {
     }
 
     /// Describes the outcome of a cell, such as `✓ 20 passed` or `✗ 4 of 20 failed`.
-    pub(super) fn result(&self, cell: &CellResult) -> Cell {
+    pub(super) fn result(&self, cell: &CellResult) -> TableCell {
         let Some(outcome) = self.outcomes.get(&cell.cell) else {
-            return Cell::default();
+            return TableCell::default();
         };
 
         let runs = count(cell.runs);
@@ -77,7 +77,7 @@ impl CellMarks {
             Outcome::NotApplicable | Outcome::Passed if cell.runs == 1 => "passed".to_owned(),
             Outcome::NotApplicable | Outcome::Passed => format!("{runs} passed"),
         };
-        Cell {
+        TableCell {
             mark: Some(self.mark(cell)),
             ..text.into()
         }

@@ -7,11 +7,11 @@
 use std::cmp::Reverse;
 
 use isrlab_protocol::properties::Property;
-use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Outcome, Results, Status};
+use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Outcome, PlanResults, Status};
 use isrlab_sim::event::Cause;
 use itertools::{Itertools, chain};
 
-use crate::document::{Block, Entry, Item, Mark, Section, Verdict};
+use crate::document::{Block, Entry, Headline, Item, Mark, Section};
 use crate::group::{grouped, grouped_by};
 use crate::human::{counted, listed, plural};
 use crate::wording::{self, Among};
@@ -44,7 +44,7 @@ impl<'a> Group<'a> {
     /// Whether it is about lost records that were acknowledged or read.
     pub(super) fn is_loss(&self) -> bool {
         let check = self.check();
-        check.is(Property::AcknowledgedIsKept) || check.is(Property::ReadIsKept)
+        check.is(Property::CommittedIsKept) || check.is(Property::ReadConsistent)
     }
 
     /// Whether the scenario demonstrates this violation. One that an option allows was not expected.
@@ -69,7 +69,10 @@ impl<'a> Problem<'a> {
 }
 
 /// Groups the totals of the same check in different cells.
-pub(super) fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Group<'_>> {
+pub(super) fn groups(
+    results: &PlanResults,
+    is_wanted: impl Fn(&CheckTotal) -> bool,
+) -> Vec<Group<'_>> {
     let totals = results.checks.iter().filter(|total| is_wanted(total));
     let keyed = totals.map(|total| {
         let key = (total.check.key(), total.check.status, total.outcome);
@@ -80,7 +83,7 @@ pub(super) fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool)
 }
 
 /// Returns the checks that did not pass, the most serious first.
-pub(super) fn problems(results: &Results) -> Vec<Problem<'_>> {
+pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
     let mut groups = groups(results, |total| total.outcome.needs_attention());
     // A greater `Outcome` is worse, but a smaller `CheckKind` or `Property` is more serious.
     groups.sort_by_key(|group| {
@@ -119,7 +122,7 @@ pub(super) fn problems(results: &Results) -> Vec<Problem<'_>> {
 }
 
 /// Returns the checks that held in each cell that tested them.
-fn held_groups<'a>(results: &'a Results, problems: &[Problem<'_>]) -> Vec<Group<'a>> {
+fn held_groups<'a>(results: &'a PlanResults, problems: &[Problem<'_>]) -> Vec<Group<'a>> {
     let troubled = problems.iter().flat_map(Problem::groups);
     let troubled = troubled.map(|group| &group.check().id).collect_vec();
     groups(results, |total| {
@@ -128,7 +131,7 @@ fn held_groups<'a>(results: &'a Results, problems: &[Problem<'_>]) -> Vec<Group<
 }
 
 /// Returns the guarantees that no cell has tested.
-fn untested_groups(results: &Results) -> Vec<Group<'_>> {
+fn untested_groups(results: &PlanResults) -> Vec<Group<'_>> {
     let mut untested = groups(results, |total| {
         total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
     });
@@ -141,7 +144,7 @@ fn untested_groups(results: &Results) -> Vec<Group<'_>> {
 
 /// Returns an entry for each of the user's checks that held, and one for all guarantees that did.
 /// The entry of a run that was cut short has the expectations that [held so far](held_so_far).
-pub(super) fn held(results: &Results, problems: &[Problem<'_>]) -> Vec<Entry> {
+pub(super) fn held(results: &PlanResults, problems: &[Problem<'_>]) -> Vec<Entry> {
     let mut held = held_groups(results, problems);
     held.retain(|group| !is_provisional(results, group));
     let count = |kind| {
@@ -176,19 +179,19 @@ pub(super) fn held(results: &Results, problems: &[Problem<'_>]) -> Vec<Entry> {
 
 /// Whether a count replaces the `lines` of the user's checks.
 /// The expectations of a saved counterexample are its steps, which a `✓` would make look harmless.
-fn is_too_long(results: &Results, lines: &[String]) -> bool {
+fn is_too_long(results: &PlanResults, lines: &[String]) -> bool {
     lines.len() > HELD_LINES_MAX || results.about(Fact::RepeatsCounterexample).next().is_some()
 }
 
 /// Whether an expectation held only in runs that were cut short. A longer run may still break it.
-fn is_provisional(results: &Results, group: &Group<'_>) -> bool {
+fn is_provisional(results: &PlanResults, group: &Group<'_>) -> bool {
     let mut cells = group.totals.iter().map(|total| results.cell(total.cell?));
     group.check().kind == CheckKind::Expectation
         && cells.all(|cell| cell.is_some_and(|cell| cell.is_cut_short))
 }
 
 /// Describes each expectation that held only in runs that were cut short.
-pub(super) fn held_so_far(results: &Results, problems: &[Problem<'_>]) -> Vec<String> {
+pub(super) fn held_so_far(results: &PlanResults, problems: &[Problem<'_>]) -> Vec<String> {
     let mut held = held_groups(results, problems);
     held.retain(|group| is_provisional(results, group));
     let lines = users_lines(&held);
@@ -239,7 +242,7 @@ fn expectation_line(group: &Group<'_>) -> String {
 }
 
 /// Builds the section for `--verbose` that names what [`held`] only counts.
-pub(super) fn section(results: &Results, problems: &[Problem<'_>]) -> Section {
+pub(super) fn section(results: &PlanResults, problems: &[Problem<'_>]) -> Section {
     let held = held_groups(results, problems);
     let item = |mark, text| Item::new(mark, text, Vec::new());
 
@@ -276,7 +279,7 @@ pub(super) fn section(results: &Results, problems: &[Problem<'_>]) -> Section {
 }
 
 /// Returns the sentences about checks that did not apply, without which a pass would seem to mean more.
-pub(super) fn caveats(results: &Results) -> Vec<String> {
+pub(super) fn caveats(results: &PlanResults) -> Vec<String> {
     let mut sentences = Vec::new();
     let dropped = results.about(Fact::DroppedExpectations);
     for total in dropped.filter(|total| !total.outcome.needs_attention()) {
@@ -303,7 +306,7 @@ pub(super) fn caveats(results: &Results) -> Vec<String> {
 
 /// Names the guarantees that a custom rule left untested, although they held under another profile.
 /// Each such rule gets a sentence.
-fn untested_by_rules(results: &Results) -> Vec<String> {
+fn untested_by_rules(results: &PlanResults) -> Vec<String> {
     let profiles = results.plan.profiles.iter();
     let rules = profiles.filter(|profile| profile.custom_rule().is_some());
     let sentences = rules.filter_map(|profile| {
@@ -329,7 +332,7 @@ fn untested_by_rules(results: &Results) -> Vec<String> {
 }
 
 /// Returns the verdict. A failure counts the failed checks, and a pass names the violations that it demonstrates.
-pub(super) fn verdict(results: &Results, problems: &[Problem<'_>]) -> Verdict {
+pub(super) fn verdict(results: &PlanResults, problems: &[Problem<'_>]) -> Headline {
     let outcome = results.outcome();
     if outcome.fails_command() {
         let groups = problems.iter().flat_map(Problem::groups);
@@ -347,7 +350,7 @@ pub(super) fn verdict(results: &Results, problems: &[Problem<'_>]) -> Verdict {
             (count(&[CheckKind::Invariant]), "invariant"),
             (count(&[CheckKind::Expectation]), "expectation"),
         ];
-        return Verdict::new(outcome, list_counts(counts));
+        return Headline::new(outcome, list_counts(counts));
     }
 
     let (expected, warnings): (Vec<_>, Vec<_>) = problems
@@ -358,9 +361,9 @@ pub(super) fn verdict(results: &Results, problems: &[Problem<'_>]) -> Verdict {
         names if names.is_empty() => names,
         names => format!("the scenario showed {names}"),
     };
-    Verdict {
+    Headline {
         warnings: warnings.len(),
-        ..Verdict::new(outcome, reason)
+        ..Headline::new(outcome, reason)
     }
 }
 

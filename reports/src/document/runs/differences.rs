@@ -3,11 +3,11 @@
 //! The first profile is the *baseline*. A *pair* is two runs with the same seed and settings: one under the baseline,
 //! and one under another profile. A difference is *clear* if its 95 % interval excludes 0.
 
-use isrlab_runner::estimates::Direction;
-use isrlab_runner::{Comparison, MAIN_METRICS, Results, Statistic};
+use isrlab_runner::estimates::BaselineComparison;
+use isrlab_runner::{MAIN_METRICS, PlanResults, ProfileComparison, Statistic};
 use itertools::Itertools;
 
-use crate::document::{Block, Cell, Section, TableBuilder};
+use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::grid::Grid;
 use crate::group::grouped;
 use crate::human::{count, counted};
@@ -23,10 +23,10 @@ pub(super) fn section(grid: &Grid<'_>) -> Section {
 
 /// Returns the differences for `--verbose` and their number, or a note that says why there are none.
 fn blocks(grid: &Grid<'_>) -> Vec<Block> {
-    let Results {
+    let PlanResults {
         plan, differences, ..
     } = grid.results;
-    let Some(Comparison { baseline, .. }) = differences.first() else {
+    let Some(ProfileComparison { baseline, .. }) = differences.first() else {
         return Vec::new();
     };
     if plan.seeds.count == 1 {
@@ -61,8 +61,12 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
 
     let pairs = metrics.iter().cartesian_product(differences);
     let directions = pairs.map(|(&metric, comparison)| comparison.metric(metric).direction());
-    let clear =
-        directions.filter(|direction| matches!(direction, Direction::Lower | Direction::Higher));
+    let clear = directions.filter(|direction| {
+        matches!(
+            direction,
+            BaselineComparison::Lower | BaselineComparison::Higher
+        )
+    });
     let brief = Block::Note(format!(
         "Clear differences from {baseline}, paired by seed: {} of {}. --verbose lists them.",
         count(clear.count()),
@@ -73,7 +77,7 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
 
 /// Returns the metrics of `--plot`, and then the main ones that differ in some pair.
 fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
-    let Results {
+    let PlanResults {
         plan, differences, ..
     } = grid.results;
     let differs = |metric: Statistic| {
@@ -93,7 +97,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
 
 /// Tabulates each metric in each comparison.
 fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
-    let Results {
+    let PlanResults {
         plan, differences, ..
     } = grid.results;
     let rows = metrics.iter().cartesian_product(differences);
@@ -117,7 +121,7 @@ fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
     if lacks_pairs {
         table
             .number("pairs", |&(metric, comparison)| {
-                Cell::count(comparison.metric(metric).difference.count())
+                TableCell::count(comparison.metric(metric).difference.count())
             })
             .help("Seeds with which both profiles have a value");
     }
@@ -125,7 +129,7 @@ fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
     table
         .number("difference", |&(metric, comparison)| {
             let pairs = comparison.metric(metric);
-            Cell::number(pairs.difference.mean(), |mean| {
+            TableCell::number(pairs.difference.mean(), |mean| {
                 wording::difference(metric, mean, pairs.interval())
             })
         })
@@ -136,7 +140,7 @@ fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
 }
 
 /// Counts the combinations with each result, in one sentence for each profile.
-fn tallies(differences: &[Comparison], metric: Statistic) -> Vec<Block> {
+fn tallies(differences: &[ProfileComparison], metric: Statistic) -> Vec<Block> {
     let directions = differences
         .iter()
         .map(|comparison| (&comparison.profile, comparison.metric(metric).direction()));

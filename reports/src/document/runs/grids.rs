@@ -12,13 +12,13 @@
 //! ```
 
 use isrlab_protocol::properties::Property;
-use isrlab_runner::{CellResult, CheckId, CheckKind, MAIN_METRICS, Results, Statistic, Status};
+use isrlab_runner::{CellResult, CheckId, CheckKind, MAIN_METRICS, PlanResults, Statistic, Status};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use super::cells::{CellMarks, has_loss};
 use super::metrics::{cell_rows, subjects_note, value_cell};
-use crate::document::{Block, Cell, Section, TableBuilder};
+use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::grid::{ByPoint, Estimate, Grid};
 use crate::human::{count, counted, listed};
 use crate::wording;
@@ -82,13 +82,13 @@ fn main_metrics(grid: &Grid<'_>, all: &[Statistic]) -> Vec<Statistic> {
 }
 
 /// Whether some cell has a check with a wanted status.
-fn is_found(results: &Results, id: CheckId, is_wanted: fn(Status) -> bool) -> bool {
+fn is_found(results: &PlanResults, id: CheckId, is_wanted: fn(Status) -> bool) -> bool {
     let mut totals = results.about(id);
     totals.any(|total| total.cell.is_some() && is_wanted(total.check.status))
 }
 
 /// Returns the metrics of the expectations that have a wanted status in some cell.
-fn limited_metrics(results: &Results, is_wanted: fn(Status) -> bool) -> Vec<Statistic> {
+fn limited_metrics(results: &PlanResults, is_wanted: fn(Status) -> bool) -> Vec<Statistic> {
     let expectations = results.plan.scenario.expectations().iter();
     expectations
         .filter(|expectation| {
@@ -188,7 +188,8 @@ fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
     let mut blocks = tables(grid, &title, |cell| {
         let mut value = value_cell(cell, metric);
         if is_wide {
-            value.text = Cell::number(value.value, |value| wording::measured(metric, value)).text;
+            value.text =
+                TableCell::number(value.value, |value| wording::measured(metric, value)).text;
         }
         if has_loss(cell) && metric != MetricId::RecordsLost.into() {
             value.text += " with loss";
@@ -222,16 +223,16 @@ struct Row<'a> {
     /// For each key that runs down, the index of its value; `None` if the key does not affect these profiles.
     value_indexes: Vec<Option<usize>>,
     /// The texts of all cells of these profiles.
-    texts: &'a ByPoint<Cell>,
+    texts: &'a ByPoint<TableCell>,
 }
 
 /// Lays out the `text` of each cell as one grid, with its heading and notes.
 ///
 /// Profiles with equal texts share their rows. A sentence replaces rows that have the same text everywhere.
-fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> Cell) -> Vec<Block> {
+fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> TableCell) -> Vec<Block> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
     // Values that differ only in digits that are not shown count as equal.
-    let groups = grid.by_profile(|cell| Cell {
+    let groups = grid.by_profile(|cell| TableCell {
         value: None,
         ..text(cell)
     });

@@ -8,7 +8,7 @@ use isrlab_sim::event::{BrokerChangeKind, Change};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
-use crate::document::{Block, Cell};
+use crate::document::{Block, TableCell};
 use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::narrator::explain_timeout;
@@ -23,7 +23,7 @@ const UNMERGED_ROWS_MAX: usize = 8;
 const BROKERS_MAX: usize = 4;
 
 /// An episode in which its partition was unavailable, with its context.
-struct Outage<'a> {
+struct UnavailableEpisode<'a> {
     run: &'a RunDetails,
     incident: &'a Incident,
     episode: &'a Episode,
@@ -43,7 +43,7 @@ pub(crate) fn longest_outage(
         for incident in &run.incidents {
             for episode in &incident.episodes {
                 if episode.impact.unavailable_ns > 0 {
-                    outages.push(Outage {
+                    outages.push(UnavailableEpisode {
                         run,
                         incident,
                         episode,
@@ -52,7 +52,7 @@ pub(crate) fn longest_outage(
             }
         }
     }
-    let Outage {
+    let UnavailableEpisode {
         run,
         incident,
         episode,
@@ -325,11 +325,11 @@ fn rows(incidents: &[Incident], finest: Grouping) -> Vec<Vec<&Episode>> {
 }
 
 /// Adds up the episodes of one row. A number that is 0 stays empty.
-fn row(episodes: &[&Episode]) -> [Cell; 8] {
+fn row(episodes: &[&Episode]) -> [TableCell; 8] {
     let impact = Impact::of(episodes.iter().copied());
-    let number = |value: f64, format: human::Format| {
+    let number = |value: f64, format: human::FormatFn| {
         if value > 0.0 {
-            Cell::number(Some(value), format)
+            TableCell::number(Some(value), format)
         } else {
             "".into()
         }

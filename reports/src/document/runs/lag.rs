@@ -8,15 +8,17 @@ use std::cmp::Reverse;
 
 use isrlab_protocol::formula::{Formula, MirrorFormula, ReaderKind};
 use isrlab_protocol::properties::lag::{BACKLOG, ERROR, MONOTONE};
-use isrlab_runner::Results;
+use isrlab_runner::PlanResults;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, ExcessRises, TaskState};
-use isrlab_sim::spec::{Effect, PartitionAction};
-use isrlab_sim::summary::{Backlog, LagCounts, LagSummary, PartitionLag, Progress, ReaderSummary};
+use isrlab_sim::spec::{FaultEffect, PartitionAction};
+use isrlab_sim::summary::{
+    Backlog, BacklogState, LagCounts, LagSummary, PartitionLag, ReaderSummary,
+};
 use itertools::{Itertools, chain};
 
 use super::{definition, has_rows};
-use crate::document::{Block, Cell};
+use crate::document::{Block, TableCell};
 use crate::human::{self, count, ms};
 use crate::run_log::{Details, RunDetails};
 use crate::wording::is_main;
@@ -30,8 +32,8 @@ fn time(at: SimTime) -> String {
 }
 
 /// Formats records per second with about three significant digits.
-fn rate(per_s: f64) -> Cell {
-    Cell::number(Some(per_s), |per_s| match per_s.abs() {
+fn rate(per_s: f64) -> TableCell {
+    TableCell::number(Some(per_s), |per_s| match per_s.abs() {
         100.0.. => count(per_s.round()),
         1.0.. => human::trimmed(per_s, 1),
         _ => human::trimmed(per_s, 3),
@@ -41,15 +43,15 @@ fn rate(per_s: f64) -> Cell {
 /// Describes the progress of a reader, such as `is catching up`.
 fn describe(backlog: &Backlog) -> String {
     match backlog.progress() {
-        Progress::KeepsUp(_) if backlog.records_max == 0 => "no backlog".into(),
-        Progress::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
-        Progress::KeepsUp(None) => "keeps up".into(),
-        Progress::Behind if backlog.growth_per_s() > 0.0 => "falls further behind".into(),
-        Progress::Behind if backlog.growth_per_s() < 0.0 => "is catching up".into(),
-        Progress::Behind => "is behind".into(),
-        Progress::Stuck(since) => format!("no progress since {}", time(since)),
-        Progress::Down(TaskState::Failed(error)) => format!("failed with {}", error.name()),
-        Progress::Down(_) => "stopped".into(),
+        BacklogState::KeepsUp(_) if backlog.records_max == 0 => "no backlog".into(),
+        BacklogState::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
+        BacklogState::KeepsUp(None) => "keeps up".into(),
+        BacklogState::Behind if backlog.growth_per_s() > 0.0 => "falls further behind".into(),
+        BacklogState::Behind if backlog.growth_per_s() < 0.0 => "is catching up".into(),
+        BacklogState::Behind => "is behind".into(),
+        BacklogState::Stuck(since) => format!("no progress since {}", time(since)),
+        BacklogState::Down(TaskState::Failed(error)) => format!("failed with {}", error.name()),
+        BacklogState::Down(_) => "stopped".into(),
     }
 }
 
@@ -68,7 +70,7 @@ fn row(
     name: &str,
     reader: &ReaderSummary,
     partition: Option<&PartitionLag>,
-) -> (Rank, [Cell; 8]) {
+) -> (Rank, [TableCell; 8]) {
     let (backlog, reported) = match partition {
         Some(partition) => (&partition.backlog, partition.reported),
         None => (&reader.backlog, reader.recommended().last),
@@ -84,14 +86,14 @@ fn row(
     };
     let saved_start = match only_partition.and_then(|lag| lag.described) {
         Some(described) => count_or_unknown(Some(described.start_offset)),
-        None => Cell::default(),
+        None => TableCell::default(),
     };
 
     let progress = backlog.progress();
     let unprocessed = partition.map_or_else(|| reader.unprocessed(), |lag| lag.unprocessed);
     let progress_text = match (partition, progress) {
-        (Some(lag), Progress::Down(_)) => format!("task {} {}", lag.task, describe(backlog)),
-        (_, Progress::KeepsUp(_)) if unprocessed > 0 => {
+        (Some(lag), BacklogState::Down(_)) => format!("task {} {}", lag.task, describe(backlog)),
+        (_, BacklogState::KeepsUp(_)) if unprocessed > 0 => {
             format!("{} never completed", count(unprocessed))
         }
         _ => describe(backlog),
@@ -99,14 +101,14 @@ fn row(
 
     let rank = Rank {
         is_total: partition.is_none(),
-        is_stalled: matches!(progress, Progress::Stuck(_) | Progress::Down(_)),
+        is_stalled: matches!(progress, BacklogState::Stuck(_) | BacklogState::Down(_)),
         is_behind: progress.is_behind(),
         records: backlog.records,
     };
     let cells = [
         subject.into(),
-        Cell::count(backlog.records),
-        Cell::count(backlog.records_max),
+        TableCell::count(backlog.records),
+        TableCell::count(backlog.records_max),
         rate(backlog.growth_per_s()),
         rate(backlog.throughput_per_s()),
         progress_text.into(),
@@ -117,15 +119,15 @@ fn row(
 }
 
 /// Formats an offset or a lag. Like Kafka's admin client, it treats a negative number as unknown.
-fn count_or_unknown(value: Option<i64>) -> Cell {
+fn count_or_unknown(value: Option<i64>) -> TableCell {
     match value {
-        Some(value) if value >= 0 => Cell::count(value),
+        Some(value) if value >= 0 => TableCell::count(value),
         _ => "unknown".into(),
     }
 }
 
 /// Returns the total of each reader, and its partitions if it has several, by descending [`Rank`].
-fn backlog_rows(run: &RunDetails) -> Vec<[Cell; 8]> {
+fn backlog_rows(run: &RunDetails) -> Vec<[TableCell; 8]> {
     let mut rows = Vec::new();
     for (name, reader) in &run.end_of_load().lag.readers {
         if reader.partitions.len() > 1 {
@@ -293,11 +295,12 @@ fn why_unprocessed(run: &RunDetails, group: &str, partition: &PartitionLag) -> &
         .topics
         .iter()
         .any(|topic| topic.name == *topic_name && topic.storage.retention.is_some());
-    let deletes_by_hand = spec
-        .faults
-        .iter()
-        .map(|fault| &fault.effect)
-        .any(|effect| matches!(effect, Effect::Partition(_, PartitionAction::DeleteRecords)));
+    let deletes_by_hand = spec.faults.iter().map(|fault| &fault.effect).any(|effect| {
+        matches!(
+            effect,
+            FaultEffect::Partition(_, PartitionAction::DeleteRecords)
+        )
+    });
 
     if !partition.has_deleted && outlasts_lock(run, group) {
         "the members processed records for longer than their lock (share.record.lock.duration.ms), \
@@ -438,13 +441,13 @@ fn reaches_zero(drained: Drained) -> String {
 }
 
 /// Returns the row of one formula in the table of [`comparison`].
-fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
+fn formula_row(formula: &Formula, counts: &LagCounts) -> [TableCell; 5] {
     let text = match formula {
         Formula::Mirror(MirrorFormula::Flushed) => formula.text().replace("lro", "flushed lro"),
         _ => formula.text().to_owned(),
     };
     [
-        Cell {
+        TableCell {
             subtext: formula.about().into(),
             ..formula.name().into()
         },
@@ -456,7 +459,7 @@ fn formula_row(formula: &Formula, counts: &LagCounts) -> [Cell; 5] {
 }
 
 /// Tabulates the formulas of each kind of reader, and defines the terms.
-pub(crate) fn comparison(results: &Results, details: &Details) -> Vec<Block> {
+pub(crate) fn comparison(results: &PlanResults, details: &Details) -> Vec<Block> {
     let titles = [
         "formula",
         "reported lag",

@@ -2,12 +2,12 @@
 //!
 //! With one profile, each metric is a row. With several, each profile is a row.
 
-use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, Plan, Results, Statistic};
+use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, Plan, PlanResults, Statistic};
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 
 use super::cells::CellMarks;
-use crate::document::{Block, Cell, Section, TableBuilder};
+use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::grid::{Estimate, Grid};
 use crate::group::grouped;
 use crate::human::{self, count, listed};
@@ -82,7 +82,7 @@ pub(super) fn section(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
 }
 
 /// Whether a metric is about mirrors or share groups, and the scenario has none.
-fn is_about_missing_part(results: &Results, metric: Statistic) -> bool {
+fn is_about_missing_part(results: &PlanResults, metric: Statistic) -> bool {
     let file = results.plan.scenario.file();
     (metric == MetricId::MirrorBacklogMax.into() && file.mirrors.is_empty())
         || (metric == MetricId::ShareBacklogMax.into() && file.share_groups.is_empty())
@@ -90,7 +90,7 @@ fn is_about_missing_part(results: &Results, metric: Statistic) -> bool {
 
 /// Returns the metrics that matter even if they are 0: those of `--plot` and of the expectations, and with faults the
 /// lost records.
-fn asked_metrics(results: &Results, unlabelled_max: usize) -> Vec<Statistic> {
+fn asked_metrics(results: &PlanResults, unlabelled_max: usize) -> Vec<Statistic> {
     let plan = &results.plan;
     let has_label = |statistic: &Statistic| {
         let metric = statistic.metric();
@@ -111,7 +111,7 @@ fn asked_metrics(results: &Results, unlabelled_max: usize) -> Vec<Statistic> {
 }
 
 /// Returns the metric of each harm that some run has.
-fn harms(results: &Results) -> impl Iterator<Item = Statistic> {
+fn harms(results: &PlanResults) -> impl Iterator<Item = Statistic> {
     let metrics = MAIN_METRICS.iter().map(|row| row.metric);
     let harms = metrics.filter(|&metric| results.about(CheckId::Harm(metric)).next().is_some());
     let shown = harms.flat_map(|metric| {
@@ -126,7 +126,7 @@ fn harms(results: &Results) -> impl Iterator<Item = Statistic> {
 
 /// Tabulates `metrics`, the most serious first, in the layout that suits the numbers of profiles and seeds.
 fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
-    let Results { plan, cells, .. } = grid.results;
+    let PlanResults { plan, cells, .. } = grid.results;
     let rank = |metric: &Statistic| {
         let position = MAIN_METRICS
             .iter()
@@ -170,7 +170,7 @@ fn metric_rows(cell: &CellResult, metrics: &[Statistic]) -> Block {
     // A share of runs has one value for all seeds.
     let statistic = |metric: Statistic, value: Option<f64>| {
         let share = cell.metric(metric).mean().filter(|_| metric.is_share());
-        let shown = Cell::number(share.or(value), |value| wording::measured(metric, value));
+        let shown = TableCell::number(share.or(value), |value| wording::measured(metric, value));
         with_bound(shown, cell, metric)
     };
     table
@@ -227,7 +227,7 @@ fn statistics_note(seeds: u64, metrics: &[Statistic]) -> Option<Block> {
 }
 
 /// Shows a metric over the runs of a cell. The lost records of one run read `3 of 1,200`.
-pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> Cell {
+pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> TableCell {
     let estimate = Estimate::of(cell, metric);
     let mut text = estimate.text(metric);
 
@@ -245,7 +245,7 @@ pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> Cell {
         text += &format!(" of {}", count(acknowledged));
     }
 
-    let shown = Cell {
+    let shown = TableCell {
         value: estimate.value,
         ..text.into()
     };
@@ -253,7 +253,7 @@ pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> Cell {
 }
 
 /// Puts "at least" in front of the `shown` value of a metric, if a wait in a run of the `cell` never ended.
-fn with_bound(mut shown: Cell, cell: &CellResult, metric: Statistic) -> Cell {
+fn with_bound(mut shown: TableCell, cell: &CellResult, metric: Statistic) -> TableCell {
     let id = metric.metric().map(|metric| metric.id);
     if id.is_some_and(|id| cell.lower_bounds.contains(&id)) {
         shown.text.insert_str(0, "at least ");
@@ -311,7 +311,7 @@ pub(super) fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
         .filter(|&metric| cells.iter().any(|cell| is_set(cell, metric)));
 
     let mut table = TableBuilder::new("All metrics", metrics);
-    table.text("metric", |&metric| Cell {
+    table.text("metric", |&metric| TableCell {
         subtext: format!("{}: {}", metric.name(), wording::doc(metric)),
         ..grid.title(metric).into()
     });

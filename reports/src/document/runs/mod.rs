@@ -3,7 +3,7 @@
 //! By default the terminal has what ran, one table, the checks and the verdict. `--verbose` and the page have the
 //! other tables.
 //!
-//! [`Results`] has the statistics of each *cell*: one profile with one value of each varied key, over all seeds.
+//! [`PlanResults`] has the statistics of each *cell*: one profile with one value of each varied key, over all seeds.
 //! Only a replay also has [`Details`], which hold one whole run of each profile. A *clause* is a sentence without its
 //! capital letter and full stop. Start reading at [`simulated`], which puts the sections together.
 
@@ -23,7 +23,7 @@ mod story;
 mod timestamps;
 
 use isrlab_runner::folder::{Folder, REPORT_FILE};
-use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Plan, Results, VERSION};
+use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Plan, PlanResults, VERSION};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -32,7 +32,7 @@ use serde_json::json;
 
 use self::cells::CellMarks;
 use self::checks::Problem;
-use super::{Block, Cell, Document, Section, TableBuilder, Verdict, non_empty};
+use super::{Block, Document, Headline, Section, TableBuilder, TableCell, non_empty};
 use crate::figure::Figure;
 use crate::grid::Grid;
 use crate::group::grouped;
@@ -46,7 +46,7 @@ const ROWS_MAX: usize = 20;
 
 /// Builds the document of `isrlab replay`. `details` are empty unless it is complete.
 pub fn replay(
-    results: &Results,
+    results: &PlanResults,
     details: &Details,
     figures: &[Figure],
     folder: Option<&Folder>,
@@ -86,7 +86,7 @@ pub fn replay(
 
 /// Builds the document of `isrlab sweep`. `failed_run` has the worst run if that failed, and otherwise none.
 pub fn sweep(
-    results: &Results,
+    results: &PlanResults,
     failed_run: &Details,
     figures: &[Figure],
     folder: Option<&Folder>,
@@ -112,7 +112,7 @@ pub fn sweep(
     if failed > 0 && !plan.axes.is_empty() {
         let all = counted(plan.combinations(), "combination");
         let reason = format!("{} of {all}", human::count(failed));
-        document.verdict = Some(Verdict::new(results.outcome(), reason));
+        document.verdict = Some(Headline::new(results.outcome(), reason));
     }
     document
 }
@@ -154,7 +154,7 @@ fn further_figures(figures: &[Figure]) -> Section {
 
 /// Whether the scenario's written summary describes these runs.
 /// That is known only if the scenario is unchanged, and its expectations held.
-fn has_true_summary(results: &Results) -> bool {
+fn has_true_summary(results: &PlanResults) -> bool {
     let plan = &results.plan;
     results.outcome().is_pass()
         && results.about(Fact::DroppedExpectations).next().is_none()
@@ -165,7 +165,7 @@ fn has_true_summary(results: &Results) -> bool {
 }
 
 /// Builds the section with the scenario's summary. It is empty unless the summary describes these runs.
-fn introduction(results: &Results) -> Section {
+fn introduction(results: &PlanResults) -> Section {
     let mut blocks = Vec::new();
     if has_true_summary(results) {
         let summary = results.plan.scenario.file().summary().lines().collect_vec();
@@ -175,7 +175,7 @@ fn introduction(results: &Results) -> Section {
 }
 
 /// Returns a note that defines terms. If the scenario's summary introduces them, the note needs `--verbose`.
-fn definition(results: &Results, text: &str) -> Block {
+fn definition(results: &PlanResults, text: &str) -> Block {
     let note = Block::note(text);
     if has_true_summary(results) {
         Block::verbose([note])
@@ -186,7 +186,7 @@ fn definition(results: &Results, text: &str) -> Block {
 
 /// Returns a suffix that names the run in `details`, such as ` with seed 7`.
 /// It is empty if each profile has only one run.
-fn which_run(results: &Results, details: &Details) -> String {
+fn which_run(results: &PlanResults, details: &Details) -> String {
     let plan = &results.plan;
     let Some(RunDetails { record, .. }) = details.runs.first() else {
         return String::new();
@@ -203,7 +203,7 @@ fn which_run(results: &Results, details: &Details) -> String {
 }
 
 /// Builds the section that gives the reason for the longest outage, and for other trouble in the run of `details`.
-fn events(results: &Results, details: &Details) -> Section {
+fn events(results: &PlanResults, details: &Details) -> Section {
     let run = which_run(results, details);
     let clauses = chain!(
         details.clauses(incidents::random_brokers),
@@ -240,7 +240,7 @@ fn sentence(clause: String) -> Block {
 }
 
 /// Says which of several seeds the figures and details show.
-fn shown_seed(results: &Results, details: &Details) -> Option<Block> {
+fn shown_seed(results: &PlanResults, details: &Details) -> Option<Block> {
     let run = details
         .runs
         .first()
@@ -303,7 +303,7 @@ impl Subject {
 
 /// Returns the table about `subject`, and then the other tables for `--verbose`.
 fn tables(
-    results: &Results,
+    results: &PlanResults,
     metrics: Section,
     details: &Details,
     subject: Subject,
@@ -341,7 +341,7 @@ fn tables(
 ///
 /// The document's `data` has only the findings, so the caller adds the serialised `results` if it prints JSON.
 fn document(
-    results: &Results,
+    results: &PlanResults,
     problems: &[Problem<'_>],
     scope: String,
     mut sections: Vec<Section>,
@@ -391,7 +391,7 @@ fn profiles(plan: &Plan) -> String {
 }
 
 /// Says what ran, such as `kafka-4.4, 3 combinations, 20 seeds each`.
-fn scope(results: &Results) -> String {
+fn scope(results: &PlanResults) -> String {
     let plan = &results.plan;
     let profiles = profiles(plan);
     if plan.axes.is_empty() {
@@ -413,7 +413,7 @@ fn scope(results: &Results) -> String {
 }
 
 /// Returns the sentences about the simulator, the load and the clients without which the results could mislead.
-fn caveats(results: &Results) -> impl Iterator<Item = String> {
+fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
     let plan = &results.plan;
     let missing = results
         .not_simulated
@@ -445,7 +445,7 @@ fn same_bytes() -> String {
 }
 
 /// Builds the page's section with the scenario's `about`.
-fn background(results: &Results) -> Section {
+fn background(results: &PlanResults) -> Section {
     let about = results.plan.scenario.file().about();
     let paragraphs = about.split("\n\n").map(str::trim).collect_vec();
     let blocks = Block::prose(&paragraphs, Block::Text);
@@ -453,7 +453,7 @@ fn background(results: &Results) -> Section {
 }
 
 /// Builds the page's section with the command and the input files. `repeatability` says how exact a repetition is.
-fn reproduce(results: &Results, repeatability: &str) -> Section {
+fn reproduce(results: &PlanResults, repeatability: &str) -> Section {
     let plan = &results.plan;
     let layers = plan.scenario.layers();
 
@@ -534,7 +534,7 @@ impl Details {
     fn table<const N: usize>(
         &self,
         titles: [&str; N],
-        rows: impl Fn(&RunDetails) -> Vec<[Cell; N]>,
+        rows: impl Fn(&RunDetails) -> Vec<[TableCell; N]>,
     ) -> Vec<Block> {
         let merged = self.merged(|run| rows(run).into_iter().take(ROWS_MAX).collect());
         let mut table = TableBuilder::new(titles[0], &merged);

@@ -1,11 +1,11 @@
 //! Words the entry of a check that did not pass: what happened, and the labelled lines below that.
 
 use isrlab_runner::{
-    Check, CheckId, CheckKind, CheckTotal, MAIN_METRICS, Outcome, Policy, Results, Status,
+    Check, CheckId, CheckKind, CheckTotal, MAIN_METRICS, Outcome, PlanResults, Policy, Status,
 };
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
-use isrlab_sim::summary::metric::Unit;
+use isrlab_sim::summary::metric::MetricUnit;
 use itertools::Itertools;
 
 use super::NAMED_MAX;
@@ -21,10 +21,14 @@ const QUOTED_MAX: usize = 4;
 
 /// A function that says to which runs the evidence of a total belongs, as in ` with seed 2; 3 of 3 seeds failed`.
 /// Simulations, searches and real runs each have their own.
-pub(super) type WhichRuns = fn(&Results, &CheckTotal) -> String;
+pub(super) type WhichRuns = fn(&PlanResults, &CheckTotal) -> String;
 
 /// Returns the entries of `problems`. The warnings come first, so that the failures are next to the verdict.
-pub(super) fn entries(results: &Results, problems: &[Problem<'_>], runs: WhichRuns) -> Vec<Entry> {
+pub(super) fn entries(
+    results: &PlanResults,
+    problems: &[Problem<'_>],
+    runs: WhichRuns,
+) -> Vec<Entry> {
     let mut entries = problems
         .iter()
         .map(|problem| entry(results, problem, runs))
@@ -42,7 +46,7 @@ pub(super) fn entries(results: &Results, problems: &[Problem<'_>], runs: WhichRu
 }
 
 /// Builds the entry of a problem in a replay, a sweep or a real run.
-fn entry(results: &Results, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
+fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
     let group = &problem.main;
     let mut entry = explained(results, problem);
     add_evidence(&mut entry, results, group, runs);
@@ -81,7 +85,7 @@ fn entry(results: &Results, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
 }
 
 /// Starts the entry of a problem with its most serious effect, and with the explanation of its cause.
-pub(super) fn explained(results: &Results, problem: &Problem<'_>) -> Entry {
+pub(super) fn explained(results: &PlanResults, problem: &Problem<'_>) -> Entry {
     let group = &problem.main;
     let total = group.quoted();
     let text = describe(results, group, &which_cells(results, group), excuse(total));
@@ -101,7 +105,7 @@ pub(super) fn explained(results: &Results, problem: &Problem<'_>) -> Entry {
 }
 
 /// Describes one of [`Problem::others`]. It has its cells and its excuse only if they differ from the main effect's.
-pub(super) fn also(results: &Results, problem: &Problem<'_>, other: &Group<'_>) -> String {
+pub(super) fn also(results: &PlanResults, problem: &Problem<'_>, other: &Group<'_>) -> String {
     let mut cells = which_cells(results, other);
     if cells == which_cells(results, &problem.main) {
         cells.clear();
@@ -137,7 +141,7 @@ fn excuse(total: &CheckTotal) -> &'static str {
 
 /// States the result of a group in one clause, and ends with the name or the place of its check.
 /// `cells` comes from [`which_cells`].
-fn describe(results: &Results, group: &Group<'_>, cells: &str, excuse: &str) -> String {
+fn describe(results: &PlanResults, group: &Group<'_>, cells: &str, excuse: &str) -> String {
     let check = group.check();
     let name = &check.name;
     let place = human::in_brackets("", [&check.place].into_iter());
@@ -167,7 +171,7 @@ fn describe(results: &Results, group: &Group<'_>, cells: &str, excuse: &str) -> 
 }
 
 /// Returns a suffix such as ` under kafka-4.1` or ` in 3 combinations`. It is empty if the group has every profile.
-pub(super) fn which_cells(results: &Results, group: &Group<'_>) -> String {
+pub(super) fn which_cells(results: &PlanResults, group: &Group<'_>) -> String {
     let plan = &results.plan;
     if group.totals.iter().any(|total| total.cell.is_none()) {
         return String::new();
@@ -190,7 +194,7 @@ pub(super) fn which_cells(results: &Results, group: &Group<'_>) -> String {
 }
 
 /// Returns a sentence for each fault that happened in some seeds of a cell, but not in all.
-pub(super) fn occasional_faults(results: &Results) -> Vec<String> {
+pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
     let seeds = results.plan.seeds.count;
     let occasional = groups(results, |total| {
         let cell = total.cell.and_then(|cell| results.cell(cell));
@@ -218,7 +222,7 @@ pub(super) fn occasional_faults(results: &Results) -> Vec<String> {
 }
 
 /// Describes a harm to clients with its highest value, and says how to fail on it.
-fn warning(results: &Results, group: &Group<'_>, metric: MetricId, cells: &str) -> String {
+fn warning(results: &PlanResults, group: &Group<'_>, metric: MetricId, cells: &str) -> String {
     let row = MAIN_METRICS.iter().find(|row| row.metric == metric);
     let (harm, warning) = row
         .and_then(|row| row.harm.zip(row.warning))
@@ -231,7 +235,7 @@ fn warning(results: &Results, group: &Group<'_>, metric: MetricId, cells: &str) 
     let harmed = harmed.collect_vec();
     let values = harmed.iter().filter_map(|cell| cell.metric(metric).max());
     let highest = values.fold(0.0, f64::max);
-    let is_count = metric.metric().unit == Unit::Count;
+    let is_count = metric.metric().unit == MetricUnit::Count;
 
     let is_one_run = matches!(harmed[..], [cell] if cell.runs == 1);
     let mut value = if is_count {
@@ -288,7 +292,7 @@ fn why(check: &Check) -> String {
 }
 
 /// Returns the totals of a group whose results are shown. The table shows the other cells of a sweep.
-fn quoted<'a>(results: &Results, group: &Group<'a>) -> Vec<&'a CheckTotal> {
+fn quoted<'a>(results: &PlanResults, group: &Group<'a>) -> Vec<&'a CheckTotal> {
     if let Some(&whole_command) = group.totals.iter().find(|total| total.cell.is_none()) {
         vec![whole_command]
     } else if results.plan.axes.is_empty() {
@@ -301,7 +305,7 @@ fn quoted<'a>(results: &Results, group: &Group<'a>) -> Vec<&'a CheckTotal> {
 /// Adds what a violation measured, or why a check was not tested. Profiles with the same evidence share a line.
 pub(super) fn add_evidence(
     entry: &mut Entry,
-    results: &Results,
+    results: &PlanResults,
     group: &Group<'_>,
     runs: WhichRuns,
 ) {
@@ -338,7 +342,7 @@ pub(super) fn add_evidence(
 }
 
 /// The [`WhichRuns`] of a replay or a sweep: the combination, the seed, and the number of seeds with that result.
-pub(super) fn simulated_runs(results: &Results, total: &CheckTotal) -> String {
+pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> String {
     let plan = &results.plan;
     let seeds = plan.seeds.count;
     let is_failure = total.outcome.is_failure();

@@ -1,11 +1,13 @@
 //! The document of runs on real brokers, with the simulation beside the results.
 //!
 //! `isrlab reproduce` can repeat a scenario several times. The first run with the worst outcome is compared with
-//! simulations. Each [`Row`] of that comparison has one real value, and the range of the simulated ones.
+//! simulations. Each [`PredictionRow`] of that comparison has one real value, and the range of the simulated ones.
 
 use isrlab_runner::folder::{Folder, RUN_PREFIX};
-use isrlab_runner::{CheckTotal, MAIN_METRICS, Outcome, Reproduction, Results, Row, Statistic};
-use isrlab_sim::history::Violation;
+use isrlab_runner::{
+    CheckTotal, MAIN_METRICS, Outcome, PlanResults, PredictionRow, Reproduction, Statistic,
+};
+use isrlab_sim::history::PartitionViolation;
 use itertools::{Itertools, chain};
 
 use super::{checks, metrics, problems};
@@ -42,7 +44,7 @@ const LABELS: &[(&str, &str)] = &[
 
 /// Builds the document of `isrlab reproduce`.
 pub fn reproduction(
-    results: &Results,
+    results: &PlanResults,
     real: &Reproduction,
     figures: &[Figure],
     folder: Option<&Folder>,
@@ -88,7 +90,7 @@ pub fn reproduction(
 }
 
 /// Describes the runs: their length, the build of Kafka and the seed.
-fn scope(results: &Results, real: &Reproduction) -> String {
+fn scope(results: &PlanResults, real: &Reproduction) -> String {
     let mut build = real.kafka.clone();
     if real.is_patched {
         build += " with patched classes";
@@ -103,7 +105,7 @@ fn scope(results: &Results, real: &Reproduction) -> String {
 }
 
 /// The [`WhichRuns`](problems::WhichRuns) of real runs. They all have the same seed and profile, so it names neither.
-fn real_runs(results: &Results, total: &CheckTotal) -> String {
+fn real_runs(results: &PlanResults, total: &CheckTotal) -> String {
     if total.seed.is_some() && results.plan.seeds.count > 1 {
         format!("; in {} of {} runs", total.runs, results.runs_finished)
     } else {
@@ -112,7 +114,7 @@ fn real_runs(results: &Results, total: &CheckTotal) -> String {
 }
 
 /// Says how many of several runs had a violation, and which run the table shows.
-fn frequency(results: &Results, real: &Reproduction) -> String {
+fn frequency(results: &PlanResults, real: &Reproduction) -> String {
     let runs = real.outcomes.len();
     let count = |outcome| {
         real.outcomes
@@ -138,7 +140,7 @@ fn frequency(results: &Results, real: &Reproduction) -> String {
 }
 
 /// Says whether a real run had the `violation` that the simulation predicts.
-fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> String {
+fn simulated(results: &PlanResults, real: &Reproduction, violation: PartitionViolation) -> String {
     let property = violation.property.name();
     let cause = violation.cause.name();
     let mut subject = format!("The simulation of {}", results.plan.profiles[0].name());
@@ -159,8 +161,8 @@ fn simulated(results: &Results, real: &Reproduction, violation: Violation) -> St
 }
 
 /// Builds the section "Real and simulated". The rows that differ come first, and then the most serious ones.
-fn comparison(rows: &[Row]) -> Section {
-    let rank = |row: &Row| {
+fn comparison(rows: &[PredictionRow]) -> Section {
+    let rank = |row: &PredictionRow| {
         MAIN_METRICS
             .iter()
             .position(|main| main.metric.metric().name == row.name)
@@ -184,7 +186,7 @@ fn comparison(rows: &[Row]) -> Section {
     Section::new("results", "Real and simulated", blocks)
 }
 
-fn table(rows: &[&Row]) -> Block {
+fn table(rows: &[&PredictionRow]) -> Block {
     TableBuilder::new("Real and simulated", rows)
         .text("result", |row| label(&row.name))
         .text("real", |row| with_units(row, &row.real))
@@ -210,7 +212,7 @@ fn label(name: &str) -> String {
 }
 
 /// Formats each number in `value` as a duration, if the row is in milliseconds.
-fn with_units(row: &Row, value: &str) -> String {
+fn with_units(row: &PredictionRow, value: &str) -> String {
     let word = |word: &str| match word.parse() {
         Ok(ms) if row.name.contains("_ms") => human::duration(ms),
         _ => word.to_owned(),

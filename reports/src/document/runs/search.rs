@@ -11,7 +11,8 @@ use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    Change, CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, Policy, Results, Status, quoted,
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, PlanResults, Policy, RunDifference,
+    Status, quoted,
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
@@ -20,7 +21,9 @@ use maud::html;
 
 use super::checks::{self, Group, Problem};
 use super::problems;
-use crate::document::{Block, Document, Entry, Mark, Section, TableBuilder, Verdict, play_command};
+use crate::document::{
+    Block, Document, Entry, Headline, Mark, Section, TableBuilder, play_command,
+};
 use crate::explanation::{Label, advice};
 use crate::group::grouped;
 use crate::human::{self, count, counted, listed, plural};
@@ -28,7 +31,7 @@ use crate::human::{self, count, counted, listed, plural};
 const CLASSICS: &str = "Classic fault sequences";
 
 /// Builds the document of `isrlab fuzz`.
-pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
+pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
     let mut all = checks::problems(results);
     // The sort is stable, so the most serious findings stay first within each class.
     all.sort_by_key(|problem| {
@@ -74,12 +77,12 @@ pub fn search(results: &Results, folder: Option<&Folder>) -> Document {
         .map(|problem| entry(results, problem, all_fixes.as_deref(), folder));
     document.checks.extend(entries);
     if results.outcome().is_failure() {
-        document.verdict = Some(Verdict::new(results.outcome(), failures(findings)));
+        document.verdict = Some(Headline::new(results.outcome(), failures(findings)));
     }
     document
 }
 
-fn no_runs(_: &Results, _: &CheckTotal) -> String {
+fn no_runs(_: &PlanResults, _: &CheckTotal) -> String {
     String::new()
 }
 
@@ -87,12 +90,12 @@ fn finding_of(group: &Group<'_>) -> Option<Finding> {
     Finding::shown_by(group.check())
 }
 
-fn classic_results(results: &Results) -> impl Iterator<Item = &ClassicResult> {
+fn classic_results(results: &PlanResults) -> impl Iterator<Item = &ClassicResult> {
     results.search.iter().flat_map(|search| &search.classics)
 }
 
 /// Returns the names of the classic sequences that have the finding of a group.
-fn classics_with<'a>(results: &'a Results, group: &Group<'_>) -> Vec<&'a String> {
+fn classics_with<'a>(results: &'a PlanResults, group: &Group<'_>) -> Vec<&'a String> {
     let finding = finding_of(group);
     let has_finding = |classic: &&ClassicResult| {
         let mut findings = classic.findings.iter();
@@ -103,7 +106,7 @@ fn classics_with<'a>(results: &'a Results, group: &Group<'_>) -> Vec<&'a String>
 }
 
 /// Whether a problem is about the user's checks or settings, or needs only a classic fault. A rare bug is none of these.
-fn is_about_user(results: &Results, problem: &Problem<'_>) -> bool {
+fn is_about_user(results: &PlanResults, problem: &Problem<'_>) -> bool {
     problem.groups().any(|group| {
         let kind = group.check().kind;
         kind.is_users()
@@ -113,7 +116,7 @@ fn is_about_user(results: &Results, problem: &Problem<'_>) -> bool {
 }
 
 /// Says what ran: the profiles, the runs and the seeds.
-fn scope(results: &Results) -> String {
+fn scope(results: &PlanResults) -> String {
     let plan = &results.plan;
     // No table of a search names the profiles.
     let mut text = if plan.profiles.len() <= super::NAMED_MAX {
@@ -146,7 +149,7 @@ fn scope(results: &Results) -> String {
 }
 
 /// Counts the classic sequences and the random runs that did not fail.
-fn passed_runs(results: &Results, findings: &[Problem<'_>]) -> Option<Entry> {
+fn passed_runs(results: &PlanResults, findings: &[Problem<'_>]) -> Option<Entry> {
     let groups = findings.iter().flat_map(Problem::groups);
     let failures = groups.filter(|group| group.outcome().is_failure());
     let failures = failures.filter_map(finding_of).collect_vec();
@@ -189,7 +192,7 @@ fn failures(findings: &[Problem<'_>]) -> String {
 }
 
 /// Says which classic fault sequences the cluster survives. Profiles with the same result share a row.
-fn classics(results: &Results) -> Block {
+fn classics(results: &PlanResults) -> Block {
     let all = classic_results(results);
     let mut rows = Vec::new();
     for (name, classics) in grouped(all.map(|classic| (&classic.name, classic))) {
@@ -248,13 +251,13 @@ impl<'a> SavedExample<'a> {
     }
 }
 
-fn saved_examples(results: &Results) -> impl Iterator<Item = SavedExample<'_>> {
+fn saved_examples(results: &PlanResults) -> impl Iterator<Item = SavedExample<'_>> {
     let all = results.search.iter().flat_map(|search| &search.examples);
     all.filter_map(SavedExample::of)
 }
 
 /// Returns the option `--set fixed=all`, if it removes the cause of each failed finding in the user's own cluster.
-fn option_with_all_fixes(results: &Results, findings: &[Problem<'_>]) -> Option<String> {
+fn option_with_all_fixes(results: &PlanResults, findings: &[Problem<'_>]) -> Option<String> {
     let file = results.plan.scenario.file();
     let limits = file.fuzz.as_ref();
     // A search of random clusters looks for these very bugs.
@@ -267,7 +270,7 @@ fn option_with_all_fixes(results: &Results, findings: &[Problem<'_>]) -> Option<
         let cause = total.check.cause.and_then(Cause::defect);
         // An expectation has no cause. An experiment says with which fixes it holds.
         let holds_with_fixes = total.check.confirmed_changes().any(|change| {
-            matches!(change, Change::Fixes { bugs, .. } if bugs.iter().all(|bug| removed.contains(bug)))
+            matches!(change, RunDifference::Fixes { bugs, .. } if bugs.iter().all(|bug| removed.contains(bug)))
         });
         cause.is_some_and(|bug| removed.contains(&bug)) || holds_with_fixes
     };
@@ -289,7 +292,7 @@ fn option_with_all_fixes(results: &Results, findings: &[Problem<'_>]) -> Option<
 /// Builds the entry of a finding: its effects, its cause, the runs that have it, and the command that repeats one.
 /// `all_fixes` comes from [`option_with_all_fixes`].
 fn entry(
-    results: &Results,
+    results: &PlanResults,
     problem: &Problem<'_>,
     all_fixes: Option<&str>,
     folder: Option<&Folder>,
@@ -348,14 +351,14 @@ fn runs(group: &Group<'_>) -> u64 {
 }
 
 /// Returns the first example of a group's finding.
-fn example_of<'a>(results: &'a Results, group: &Group<'_>) -> Option<&'a Example> {
+fn example_of<'a>(results: &'a PlanResults, group: &Group<'_>) -> Option<&'a Example> {
     let finding = finding_of(group)?;
     let mut examples = results.search.iter().flat_map(|search| &search.examples);
     examples.find(|example| example.finding == finding)
 }
 
 /// Says which runs have a finding, and how easily its example fails.
-fn when(results: &Results, group: &Group<'_>, example: Option<&Example>) -> String {
+fn when(results: &PlanResults, group: &Group<'_>, example: Option<&Example>) -> String {
     let classics = classics_with(results, group);
     let runs = runs(group);
     let mut text = match (&classics[..], example) {
@@ -386,7 +389,7 @@ fn when(results: &Results, group: &Group<'_>, example: Option<&Example>) -> Stri
 }
 
 /// Returns the command that replays an example from the file at `path`.
-fn replay_command(results: &Results, example: &Example, path: &Path) -> String {
+fn replay_command(results: &PlanResults, example: &Example, path: &Path) -> String {
     // Some findings fail a replay only with an option.
     let plan = &results.plan;
     let gate = plan.gate.with_scenario(&plan.scenario);
@@ -431,7 +434,7 @@ fn steps(saved: SavedExample<'_>) -> [Block; 2] {
 }
 
 /// Says what the search did not try or judge, and how to read its counts.
-fn caveats(results: &Results, findings: &[Problem<'_>]) -> Vec<String> {
+fn caveats(results: &PlanResults, findings: &[Problem<'_>]) -> Vec<String> {
     let mut sentences = Vec::new();
     let skipped = classic_results(results).filter(|classic| classic.runs == 0);
     let skipped = skipped.filter_map(|classic| Some((classic.gap.as_ref()?, &classic.name)));
@@ -488,13 +491,13 @@ fn caveats(results: &Results, findings: &[Problem<'_>]) -> Vec<String> {
 }
 
 /// Whether the search leaves out the faults that Kafka does not promise to survive.
-fn is_safe(results: &Results) -> bool {
+fn is_safe(results: &PlanResults) -> bool {
     let limits = results.plan.scenario.file().fuzz.as_ref();
     limits.and_then(|limits| limits.safe).unwrap_or(true)
 }
 
 /// Lists the names that the user allowed, but that match no finding and no check of a setting.
-fn unused_allowances(results: &Results, problems: &[Problem<'_>]) -> String {
+fn unused_allowances(results: &PlanResults, problems: &[Problem<'_>]) -> String {
     let is_setting = |name: &str| {
         let id = CheckId::Setting(name.to_owned());
         results.about(id).next().is_some()
@@ -512,7 +515,7 @@ fn unused_allowances(results: &Results, problems: &[Problem<'_>]) -> String {
 }
 
 /// Says how much the search has tested, and how it limits the faults that destroy records.
-fn coverage(results: &Results) -> Vec<Block> {
+fn coverage(results: &PlanResults) -> Vec<Block> {
     let mut blocks = vec![coverage_counts(results)];
     if is_safe(results) {
         let limits = results.plan.scenario.file().fuzz.as_ref();
@@ -535,7 +538,7 @@ fn coverage(results: &Results) -> Vec<Block> {
 }
 
 /// Counts the events, situations and runs, and names the situations and faults that never occurred.
-fn coverage_counts(results: &Results) -> Block {
+fn coverage_counts(results: &PlanResults) -> Block {
     let search = results.search.clone().unwrap_or_default();
     let runs_that_tested = |id: CheckId| -> u64 {
         results

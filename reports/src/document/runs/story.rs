@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{Check, CheckKind, Results};
+use isrlab_runner::{Check, CheckKind, PlanResults};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
@@ -15,7 +15,7 @@ use crate::story::{short_story, steps_to};
 ///
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
 /// unless that [is ordinary](is_ordinary).
-pub(crate) fn section(results: &Results, details: &Details) -> Section {
+pub(crate) fn section(results: &PlanResults, details: &Details) -> Section {
     let mut blocks = Vec::new();
     for (run, check) in violated_checks(details) {
         let Some(violation) = check.violation.as_deref() else {

@@ -7,14 +7,14 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use isrlab_protocol::node::CLOCK_AT_START_MS;
-use isrlab_runner::Results;
+use isrlab_runner::PlanResults;
 use isrlab_sim::engine::{SimTime, Streams};
 use isrlab_sim::spec::clock::ClockSpec;
 use isrlab_sim::summary::TimestampStats;
 use itertools::Itertools;
 
 use super::{ROWS_MAX, definition, has_rows};
-use crate::document::{Block, Cell};
+use crate::document::{Block, TableCell};
 use crate::group::grouped;
 use crate::human;
 use crate::run_log::{Details, RunDetails};
@@ -77,7 +77,7 @@ fn describe_effect(stats: &TimestampStats) -> String {
 }
 
 /// Returns the table of producers and its notes. Only `--verbose` and the page have the column about wrappers.
-pub(crate) fn blocks(results: &Results, details: &Details) -> Vec<Block> {
+pub(crate) fn blocks(results: &PlanResults, details: &Details) -> Vec<Block> {
     let titles = [
         "topic",
         "producer",
@@ -93,7 +93,7 @@ pub(crate) fn blocks(results: &Results, details: &Details) -> Vec<Block> {
     let without_wrappers = details.table(titles, |run| {
         let mut rows = rows(run);
         for [.., wrapper] in &mut rows {
-            *wrapper = Cell::default();
+            *wrapper = TableCell::default();
         }
         rows
     });
@@ -125,7 +125,7 @@ pub(crate) fn blocks(results: &Results, details: &Details) -> Vec<Block> {
 }
 
 /// Returns a row for each producer, by topic. If not all of them fit, those with rejected records come first.
-fn rows(run: &RunDetails) -> Vec<[Cell; 8]> {
+fn rows(run: &RunDetails) -> Vec<[TableCell; 8]> {
     let producers = &run.spec.producers;
     let stats_by_index = run
         .summary
@@ -148,7 +148,7 @@ fn rows(run: &RunDetails) -> Vec<[Cell; 8]> {
 }
 
 /// Returns the row of the producer with this index.
-fn row(run: &RunDetails, index: usize, stats: &TimestampStats) -> [Cell; 8] {
+fn row(run: &RunDetails, index: usize, stats: &TimestampStats) -> [TableCell; 8] {
     let producer = &run.spec.producers[index];
     // The producer of a mirror's task can write to several topics.
     let copies = run.spec.lag.copied_by(index as u32);
@@ -161,9 +161,9 @@ fn row(run: &RunDetails, index: usize, stats: &TimestampStats) -> [Cell; 8] {
         topic_names.into(),
         (&producer.name).into(),
         describe_sent(stats).into(),
-        Cell::count(stats.records_accepted),
-        Cell::count(stats.records_rejected),
-        Cell::count(stats.records_back),
+        TableCell::count(stats.records_accepted),
+        TableCell::count(stats.records_rejected),
+        TableCell::count(stats.records_back),
         stored.into(),
         wrapper.into(),
     ]

@@ -10,7 +10,7 @@ use itertools::Itertools;
 use super::repetitions::{Experiment, LeftOut};
 use crate::Check;
 use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Change, Explanation};
+use crate::verdicts::explanation::{Explanation, RunDifference};
 
 impl Experiment<'_, '_> {
     /// Repeats the `runs` in which `check` failed with the [suspected bugs](Self::suspects) fixed, and adds the result
@@ -103,7 +103,7 @@ impl Experiment<'_, '_> {
         let users_fixes = self.original.scenario.file().fixed.iter().copied();
         let users_fixes = users_fixes.filter(|&fix| fix != Fix::None);
         let fixes = users_fixes.chain(bugs.iter().copied().map(Fix::Of));
-        let change = Change::Fixes {
+        let change = RunDifference::Fixes {
             bugs: bugs.to_vec(),
             fixed: fixes.map(Fix::name).join(","),
         };

@@ -4,12 +4,12 @@
 use itertools::Itertools;
 
 use super::repetitions::Budget;
-use crate::{Cell, Fact, Results, Status};
+use crate::{Cell, Fact, PlanResults, Status};
 
 /// The most runs that a command can have and still get a suggested duration. Testing a duration repeats every run.
 const TESTED_RUNS_MAX: usize = 100;
 
-impl Results {
+impl PlanResults {
     /// Adds `--duration` to the advice for runs that were cut short, if a duration is found that is enough for all
     /// runs.
     pub(super) fn suggest_duration(&mut self, budget: &mut Budget<'_>) {

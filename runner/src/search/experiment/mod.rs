@@ -1,6 +1,6 @@
 //! Explains why a check failed, by repeating the failed run with one thing changed.
 //!
-//! Runs are deterministic, so any difference in the result comes from the [`Change`](crate::Change). The change is
+//! Runs are deterministic, so any difference in the result comes from the [`RunDifference`](crate::RunDifference). The change is
 //! reported if the repeated run tests the failed check, and the check holds.
 //!
 //! - `settings` undoes the user's settings and ISR rule, and tests that a change does not help by chance.
@@ -24,7 +24,7 @@ use crate::execution::fuzz_results::Example;
 use crate::verdicts::check::RunDigest;
 use crate::verdicts::explanation::Explanation;
 use crate::{
-    Cell, Check, CheckTotal, Control, Finding, Outcome, Plan, Results, RunError, run_unobserved,
+    Cell, Check, CheckTotal, Control, Finding, Outcome, Plan, PlanResults, RunError, run_unobserved,
 };
 
 impl Experiment<'_, '_> {
@@ -61,7 +61,7 @@ fn needs_explanation(total: &CheckTotal) -> bool {
     total.outcome == Outcome::Failed && total.check.can_depend_on_changes()
 }
 
-impl Results {
+impl PlanResults {
     /// Adds an [`Explanation`] to each failed check by repeating runs, and suggests a longer duration for runs that
     /// ended before the cluster had settled. Repeats nothing if neither problem occurred.
     ///

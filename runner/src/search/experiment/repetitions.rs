@@ -12,7 +12,7 @@ use itertools::Itertools;
 
 use crate::execution::panic::catch_panic;
 use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Change, Remedy};
+use crate::verdicts::explanation::{Remedy, RunDifference};
 use crate::verdicts::harm::DROPPED_RECORDS;
 use crate::{Cell, Check, CheckId, Control, Fact, RunRecord, Status, parallel, run_unobserved};
 
@@ -107,9 +107,9 @@ fn simulate(
     (events, result)
 }
 
-/// A copy of the failed [`Cell`] with one [`Change`], such as an undone setting or a fixed bug.
+/// A copy of the failed [`Cell`] with one [`RunDifference`], such as an undone setting or a fixed bug.
 pub(super) struct Variant {
-    pub change: Change,
+    pub change: RunDifference,
     pub cell: Cell,
 }
 
@@ -145,7 +145,11 @@ impl<'a, 'b> Experiment<'a, 'b> {
 
     /// Returns the index of the variant with this `change`. If the variant is new, `build` derives its cell from the
     /// original cell.
-    pub(super) fn variant(&mut self, change: Change, build: impl FnOnce(&Cell) -> Cell) -> usize {
+    pub(super) fn variant(
+        &mut self,
+        change: RunDifference,
+        build: impl FnOnce(&Cell) -> Cell,
+    ) -> usize {
         let mut variants = self.variants.iter();
         let existing = variants.position(|variant| variant.change == change);
         existing.unwrap_or_else(|| {

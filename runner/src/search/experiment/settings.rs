@@ -10,7 +10,7 @@ use itertools::Itertools;
 
 use super::repetitions::{Experiment, LeftOut, REPETITIONS_MAX, Variant};
 use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Change, Explanation, Remedy, SeedSample, Spread};
+use crate::verdicts::explanation::{Explanation, Remedy, RunDifference, SeedSample, Spread};
 use crate::{Check, CheckId, Measurement};
 
 /// The number of seeds that must fail without a change, before [`Experiment::test_against_chance`] can rule out chance.
@@ -65,13 +65,13 @@ impl Experiment<'_, '_> {
         if let Some(rule) = own_profile.custom_rule() {
             let mut without_rule = own_profile.clone();
             without_rule.custom = None;
-            let change = Change::WithoutRule(rule.name().to_owned());
+            let change = RunDifference::WithoutRule(rule.name().to_owned());
             variants.push(self.variant(change, |cell| cell.with_profile(without_rule)));
         }
         for defect in own_profile.defects.iter() {
             if !defect.is_released() {
                 let without_defect = own_profile.with_defects(&[], &[defect]);
-                let change = Change::WithoutDefect(defect.name().to_owned());
+                let change = RunDifference::WithoutDefect(defect.name().to_owned());
                 variants.push(self.variant(change, |cell| cell.with_profile(without_defect)));
             }
         }
@@ -118,11 +118,11 @@ impl Experiment<'_, '_> {
             }
 
             let can_help_by_chance = match change {
-                Change::Setting { .. } | Change::WithoutOverride { .. } => {
+                RunDifference::Setting { .. } | RunDifference::WithoutOverride { .. } => {
                     check.allowing_settings.is_none()
                 }
-                Change::WithoutRule(_) => check.cause.is_none(),
-                Change::WithoutDefect(_) | Change::Fixes { .. } => false,
+                RunDifference::WithoutRule(_) => check.cause.is_none(),
+                RunDifference::WithoutDefect(_) | RunDifference::Fixes { .. } => false,
             };
             let remedy = if !can_help_by_chance {
                 self.try_in(variant, &check.id, &runs.iter().collect_vec())?
@@ -152,7 +152,9 @@ impl Experiment<'_, '_> {
     /// the settings that allow the loss.
     fn unrelated_setting(&self, variant: usize, check: &Check) -> Option<&str> {
         let Variant { change, cell } = &self.variants[variant];
-        let (Change::Setting { key, .. } | Change::WithoutOverride { key, .. }) = change else {
+        let (RunDifference::Setting { key, .. } | RunDifference::WithoutOverride { key, .. }) =
+            change
+        else {
             return None;
         };
 
@@ -241,8 +243,8 @@ impl Experiment<'_, '_> {
     }
 }
 
-/// Converts an undone setting into the [`Change`] that reports show.
-fn change_of(reversal: Reversal) -> Change {
+/// Converts an undone setting into the [`RunDifference`] that reports show.
+fn change_of(reversal: Reversal) -> RunDifference {
     let Reversal {
         key,
         from,
@@ -251,8 +253,8 @@ fn change_of(reversal: Reversal) -> Change {
         ..
     } = reversal;
     match kind {
-        ReversalKind::Removed => Change::WithoutOverride { key, from },
-        ReversalKind::Earlier | ReversalKind::Lowered => Change::Setting {
+        ReversalKind::Removed => RunDifference::WithoutOverride { key, from },
+        ReversalKind::Earlier | ReversalKind::Lowered => RunDifference::Setting {
             key,
             from,
             to,
@@ -290,8 +292,8 @@ fn spread_of(runs: &[RunDigest], index: usize, quoted: &Measurement) -> Option<S
 }
 
 /// Whether both changes undo the same value of the same setting. They may restore different earlier values.
-fn is_same_setting(first: &Change, second: &Change) -> bool {
-    use Change::Setting;
+fn is_same_setting(first: &RunDifference, second: &RunDifference) -> bool {
+    use RunDifference::Setting;
     matches!((first, second), (Setting { key, from, .. }, Setting { key: other_key, from: other_from, .. })
         if key == other_key && from == other_from)
 }

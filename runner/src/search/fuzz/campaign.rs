@@ -25,8 +25,8 @@ use crate::execution::needs_records::unused_producer_name;
 use crate::execution::panic::{Panic, catch_panic};
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
-    Finished, Outcome, PartSizes, Parts, Plan, Policy, Progress, Run, RunError, Sampling, Status,
-    Strictness, parallel,
+    Finished, FinishedRun, Outcome, PartSizes, Parts, Plan, PlanProgress, Policy, RunError,
+    Sampling, Status, Strictness, parallel,
 };
 
 /// The number of seeds in a batch. The [`Corpus`] is updated only between batches.
@@ -234,7 +234,7 @@ struct Attempt {
     records_failed: u64,
     /// The full result of the run. It is dropped once [`Attempt::new`] has decided not to extend the run, because
     /// keeping it for a whole batch would take too much memory.
-    run: Option<Run>,
+    run: Option<FinishedRun>,
     exposure: Exposure,
     /// The scenario of the run; `None` if it could not be drawn.
     scenario: Option<Scenario>,
@@ -343,7 +343,7 @@ impl Attempt {
             let is_needed = check.outcome(Strictness::Strict) == Outcome::Incomplete
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
-                || check.is(Property::AcknowledgedIsKept);
+                || check.is(Property::CommittedIsKept);
             (check.status == Status::NotTested && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
         });
@@ -513,13 +513,13 @@ impl Campaign {
 
         let finished = AtomicUsize::new(0);
         let keep_going = || {
-            (control.progress)(&Progress {
+            (control.progress)(&PlanProgress {
                 runs: plan.runs(),
                 classics: Some(ClassicsProgress {
                     done: finished.load(Ordering::Relaxed),
                     total: scenarios.len(),
                 }),
-                ..Progress::default()
+                ..PlanProgress::default()
             });
             has_time()
         };
@@ -781,14 +781,14 @@ mod tests {
 
     use super::*;
     use crate::search::fuzz::{Fuzzer, Shrinking};
-    use crate::{Results, Seeds};
+    use crate::{PlanResults, Seeds};
 
     const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
 topic = [{ name = 't', replicas = [1, 2, 3] }]
 producer = [{ name = 'p', rate = '1/s' }]
 fuzz.kinds = ['crash', 'pause']";
 
-    fn search(simulate: Simulate) -> Results {
+    fn search(simulate: Simulate) -> PlanResults {
         let plan = Plan {
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
@@ -808,7 +808,7 @@ fuzz.kinds = ['crash', 'pause']";
         fuzzer.add_up([Ok((0, campaign))].into_iter()).unwrap()
     }
 
-    fn has(results: &Results, fact: Fact) -> bool {
+    fn has(results: &PlanResults, fact: Fact) -> bool {
         results.about(fact).next().is_some()
     }
 

@@ -15,7 +15,7 @@ use std::sync::{Arc, OnceLock};
 use indexmap::IndexMap;
 use isrlab_scenarios::LoadError;
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_sim::engine::{SimTime, Stream};
+use isrlab_sim::engine::{RandomStream, SimTime};
 use isrlab_sim::event::{AbstractState, Event, Evidence, Interest, Observer};
 use isrlab_sim::spec::ClusterSpec;
 use serde::{Deserialize, Serialize};
@@ -152,7 +152,7 @@ impl Corpus {
     ///
     /// Half of the draws prefer the combinations that were reached last. Those are rare, and have had
     /// few mutations.
-    pub(super) fn choose(&self, random: &mut Stream) -> Option<(&Parent, Visit)> {
+    pub(super) fn choose(&self, random: &mut RandomStream) -> Option<(&Parent, Visit)> {
         let count = self.entries.len() as u64;
 
         // The draw is among all entries, or among the newest half, quarter, eighth and so on.

@@ -12,7 +12,7 @@ use isrlab_sim::summary::MetricId::{CatchUpBytesLast, MirrorBacklogLast, ShareBa
 use isrlab_sim::summary::ReadAt;
 use itertools::Itertools;
 
-use crate::{Cell, Run};
+use crate::{Cell, FinishedRun};
 
 /// One in this many seeds runs for its whole duration, to reach late timers such as leader balancing.
 const WHOLE_ONE_IN: u64 = 32;
@@ -69,8 +69,8 @@ impl Extension {
     pub(super) fn next(
         &mut self,
         cell: &Cell,
-        run: &Run,
-        shorter: Option<&Run>,
+        run: &FinishedRun,
+        shorter: Option<&FinishedRun>,
     ) -> Option<Scenario> {
         use Recovery::*;
         let recovery = run.summary.history.recovery;
@@ -98,11 +98,11 @@ impl Extension {
 }
 
 /// Whether replicas or readers are less far behind at the end of the `longer` run.
-fn has_gained(shorter: &Run, longer: &Run) -> bool {
+fn has_gained(shorter: &FinishedRun, longer: &FinishedRun) -> bool {
     let has_fallen = |backlog| longer.record.value(backlog) < shorter.record.value(backlog);
 
     // The backlog of consumers that have caught up changes only by chance.
-    let unread = |run: &Run| run.summary.at(ReadAt::EndOfLoad).consumers.backlog;
+    let unread = |run: &FinishedRun| run.summary.at(ReadAt::EndOfLoad).consumers.backlog;
     let is_consuming =
         longer.summary.consumers.caught_up_ns.is_none() && unread(longer) < unread(shorter);
 

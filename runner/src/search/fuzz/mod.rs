@@ -18,4 +18,4 @@ pub use generate::{Generator, random_cluster, with_default_fixes};
 pub use length::shorten;
 pub use search::{Fuzzer, Shrinking, heavy_load};
 
-pub use crate::execution::fuzz_results::{ClassicResult, Example, Search};
+pub use crate::execution::fuzz_results::{ClassicResult, Example, FuzzFindings};

@@ -17,12 +17,12 @@ use itertools::Itertools;
 
 use super::campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, check, generator};
 use crate::execution::folder::CommandKind;
-use crate::execution::fuzz_results::Search;
+use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::{Part, SAVE_INTERVAL};
 use crate::execution::plan::RUNS_MAX;
 use crate::{
     CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
-    Policy, Results, RunError, Status, options,
+    PlanResults, Policy, RunError, Status, options,
 };
 
 /// The reason why no random run has a check of an expectation.
@@ -158,7 +158,7 @@ impl Fuzzer {
     ///
     /// # Errors
     /// If a scenario cannot be drawn, or a part cannot be read or saved.
-    pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
+    pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<PlanResults, RunError> {
         let plan = &self.plan;
         let started = Instant::now();
         // The parts are numbered by profile first: all campaigns of cell 0, then those of cell 1, and so on.
@@ -263,7 +263,7 @@ impl Fuzzer {
     ///
     /// # Errors
     /// If a part cannot be read.
-    pub fn results(&self, parts: &Parts<'_, Campaign>) -> Result<Results, RunError> {
+    pub fn results(&self, parts: &Parts<'_, Campaign>) -> Result<PlanResults, RunError> {
         self.add_up((0..parts.count()).map(|number| {
             let (cell, _) = parts.plan.run(parts.runs(number).start);
             Ok((cell, parts.load(number)?.finished))
@@ -274,7 +274,7 @@ impl Fuzzer {
     pub(super) fn add_up(
         &self,
         campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
-    ) -> Result<Results, RunError> {
+    ) -> Result<PlanResults, RunError> {
         let plan = &self.plan;
         let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
         let mut examples = Vec::new();
@@ -299,7 +299,7 @@ impl Fuzzer {
             }
         }
 
-        let mut results = Results::new(plan, self.command());
+        let mut results = PlanResults::new(plan, self.command());
         for (mut cell, mut totals) in cells {
             // Unlike `max_by_key`, this returns the first of equal totals.
             let worst = totals
@@ -319,7 +319,7 @@ impl Fuzzer {
         let never_reached = Condition::ALL
             .iter()
             .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
-        results.search = Some(Search {
+        results.search = Some(FuzzFindings {
             classics,
             events,
             states: states.len(),
@@ -353,7 +353,7 @@ fn save_all(parts: &Parts<'_, Campaign>, open: &[Part<Campaign>]) -> Result<(), 
 }
 
 /// Returns the checks of the expectations that no random run has, each with its reason.
-fn untested_expectations(results: &Results) -> Vec<Check> {
+fn untested_expectations(results: &PlanResults) -> Vec<Check> {
     let scenario = &results.plan.scenario;
     let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
     let (replaced, dropped): (Vec<_>, Vec<_>) = results
@@ -393,7 +393,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
         }
     }
 
-    if lacks(Property::AcknowledgedIsKept) {
+    if lacks(Property::CommittedIsKept) {
         gaps.push(Check::not_tested(
             Fact::NothingAcknowledged,
             "the cluster needs a [[producer]] that can write",

@@ -1,6 +1,6 @@
 //! Passes that remove records, partitions and brokers.
 //!
-//! Each pass proposes edits of the scenario file, the simplest first. [`Search::attempt`] keeps an edit, and returns
+//! Each pass proposes edits of the scenario file, the simplest first. [`ShrinkState::attempt`] keeps an edit, and returns
 //! `true`, if the scenario still fails. The `map_` functions change broker ids wherever a file can name one.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, ListedBroker, Node, Rate, ScenarioFile};
@@ -8,7 +8,7 @@ use isrlab_sim::event::NoObserver;
 use isrlab_sim::summary::ReadAt;
 use itertools::Itertools;
 
-use super::Search;
+use super::ShrinkState;
 use crate::execution::layout::Layout;
 
 /// The round rates that a producer can get, in records per second.
@@ -18,7 +18,7 @@ const RATES: [f64; 5] = [1.0, 10.0, 100.0, 1_000.0, 10_000.0];
 const CHOICES_MAX: usize = 8;
 
 /// Gives each producer the lowest round rate, and constant arrivals if possible.
-pub(crate) fn reduce_load(search: &mut Search<'_>) {
+pub(crate) fn reduce_load(search: &mut ShrinkState<'_>) {
     for index in 0..search.file().producers.len() {
         let producer = &search.file().producers[index];
         let in_arrivals = producer.arrivals.as_ref().and_then(|table| table.rate);
@@ -52,7 +52,7 @@ pub(crate) fn reduce_load(search: &mut Search<'_>) {
 }
 
 /// Returns the mean number of records per second of all producers.
-fn total_rate(search: &Search<'_>) -> f64 {
+fn total_rate(search: &ShrinkState<'_>) -> f64 {
     search.observe(&mut NoObserver).map_or(0.0, |summary| {
         summary.history.records.offered as f64 * 1e9
             / summary.at(ReadAt::EndOfLoad).duration_ns as f64
@@ -60,7 +60,7 @@ fn total_rate(search: &Search<'_>) -> f64 {
 }
 
 /// Keeps a single partition. Those with a violation are tried first.
-pub(crate) fn isolate_partition(search: &mut Search<'_>) {
+pub(crate) fn isolate_partition(search: &mut ShrinkState<'_>) {
     let spec = search.spec();
     let names = Layout::of(&spec).partitions;
     if names.len() == 1 {
@@ -128,7 +128,7 @@ fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: 
 }
 
 /// Removes each broker with its replicas and faults, or gives them to another broker.
-pub(crate) fn remove_brokers(search: &mut Search<'_>) {
+pub(crate) fn remove_brokers(search: &mut ShrinkState<'_>) {
     for index in (0..search.spec().brokers.len()).rev() {
         if search.is_exhausted() {
             return;
@@ -162,7 +162,7 @@ pub(crate) fn remove_brokers(search: &mut Search<'_>) {
 }
 
 /// Numbers the brokers from 1, in the order in which they get a replica.
-pub(crate) fn renumber(search: &mut Search<'_>) {
+pub(crate) fn renumber(search: &mut ShrinkState<'_>) {
     let spec = search.spec();
     let replicas = Layout::of(&spec)
         .partitions
@@ -296,7 +296,7 @@ fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
 }
 
 /// Removes offset resets of share groups. The time and the offset of each must go together.
-pub(crate) fn remove_resets(search: &mut Search<'_>) {
+pub(crate) fn remove_resets(search: &mut ShrinkState<'_>) {
     for index in 0..search.file().share_groups.len() {
         let resets = search.file().share_groups[index].alter_at.len();
         search.remove_ranges(resets, |file, range| {

@@ -8,7 +8,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Change, Event, Observer};
 
 use super::ReplacedFault;
-use super::Search;
+use super::ShrinkState;
 
 /// Passes that try every pair wait until there are at most this many faults.
 const PAIRED_FAULTS_MAX: usize = 20;
@@ -24,14 +24,14 @@ const PIN_SHIFTS_MS: [i64; 6] = [0, 1, 1_000, 3_000, -1, -100];
 const PLAIN_BROKERS_MAX: usize = 8;
 
 /// Removes as many faults as possible.
-pub(crate) fn remove(search: &mut Search<'_>) {
+pub(crate) fn remove(search: &mut ShrinkState<'_>) {
     search.remove_ranges(search.file().faults.len(), |file, range| {
         file.faults.drain(range);
     });
 }
 
 /// Removes two faults together, because one can undo the other.
-pub(crate) fn remove_pairs(search: &mut Search<'_>) {
+pub(crate) fn remove_pairs(search: &mut ShrinkState<'_>) {
     repeat_on_pairs(search, |search, first, second| {
         search.attempt(|file| {
             file.faults.remove(second);
@@ -41,7 +41,7 @@ pub(crate) fn remove_pairs(search: &mut Search<'_>) {
 }
 
 /// Replaces two faults that differ only in their times with one that lasts as long as both.
-pub(crate) fn merge(search: &mut Search<'_>) {
+pub(crate) fn merge(search: &mut ShrinkState<'_>) {
     repeat_on_pairs(search, |search, first, second| {
         let faults = &search.file().faults;
         merged(&faults[first], &faults[second]).is_some_and(|merged| {
@@ -56,8 +56,8 @@ pub(crate) fn merge(search: &mut Search<'_>) {
 /// Calls `attempt` with the indexes of each pair of faults, the lower first.
 /// A success changes the indexes, so it starts again after each.
 fn repeat_on_pairs(
-    search: &mut Search<'_>,
-    attempt: impl Fn(&mut Search<'_>, usize, usize) -> bool,
+    search: &mut ShrinkState<'_>,
+    attempt: impl Fn(&mut ShrinkState<'_>, usize, usize) -> bool,
 ) {
     loop {
         let count = search.file().faults.len();
@@ -122,7 +122,7 @@ impl Observer for Occurrences {
 }
 
 /// Replaces repetitions, triggers and roles with the times and brokers that they had in the run.
-pub(crate) fn pin(search: &mut Search<'_>) {
+pub(crate) fn pin(search: &mut ShrinkState<'_>) {
     // One fault can become several. Going backwards keeps the remaining indexes valid.
     for index in (0..search.file().faults.len()).rev() {
         let fault = search.file().faults[index].clone();
@@ -184,7 +184,7 @@ fn single_faults(fault: &Fault, occurrences: &[Occurrence], shift_ms: i64) -> Ve
 }
 
 /// Replaces faults with kinds that are easy to cause on real brokers.
-pub(crate) fn make_plain(search: &mut Search<'_>) {
+pub(crate) fn make_plain(search: &mut ShrinkState<'_>) {
     let brokers: Vec<_> = search
         .spec()
         .brokers

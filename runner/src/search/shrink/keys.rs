@@ -6,7 +6,7 @@
 use isrlab_scenarios::file::ScenarioFile;
 use toml::Value;
 
-use super::Search;
+use super::ShrinkState;
 
 /// Keys that always stay, with their content. The default of `acks` depends on the version, and a
 /// broker without `restart.after` keeps its records out of sight.
@@ -19,7 +19,7 @@ const KEPT: [&str; 6] = [
     "restart.after",
 ];
 
-/// Keys that decide what Kafka promises; see [`Search::keeps_promises`].
+/// Keys that decide what Kafka promises; see [`ShrinkState::keeps_promises`].
 const PROMISES: [&str; 6] = [
     "defects",
     "min.insync.replicas",
@@ -29,7 +29,7 @@ const PROMISES: [&str; 6] = [
     "client.version",
 ];
 
-/// The top-level keys that count as settings; see [`Search::keeps_settings`].
+/// The top-level keys that count as settings; see [`ShrinkState::keeps_settings`].
 const SETTING_SECTIONS: [&str; 6] = [
     "settings",
     "defects",
@@ -45,18 +45,18 @@ const SLOWDOWNS: [u64; 3] = [1, 3, 6];
 
 /// One step of a path: into a table, or into a list.
 #[derive(Clone)]
-enum Step {
+enum PathElement {
     Key(String),
     Index(usize),
 }
 
 /// Removes optional keys, tables and elements of lists: settings, clients, replicas and so on.
-pub(crate) fn remove(search: &mut Search<'_>) {
+pub(crate) fn remove(search: &mut ShrinkState<'_>) {
     remove_within(search, Vec::new());
 }
 
 /// Removes as much as possible from the table or list at `path`.
-fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
+fn remove_within(search: &mut ShrinkState<'_>, path: Vec<PathElement>) {
     if search.is_exhausted() {
         return;
     }
@@ -73,7 +73,7 @@ fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
                 let has_promise = search.keeps_promises && key == "settings";
                 let is_removed = !has_promise && remove_key(search, &path, key);
                 if !is_removed && has_children(value) {
-                    remove_within(search, child(Step::Key(key.clone())));
+                    remove_within(search, child(PathElement::Key(key.clone())));
                 }
             }
         }
@@ -88,7 +88,7 @@ fn remove_within(search: &mut Search<'_>, path: Vec<Step>) {
 
             if is_nested {
                 for index in 0..length {
-                    remove_within(search, child(Step::Index(index)));
+                    remove_within(search, child(PathElement::Index(index)));
                 }
             }
         }
@@ -101,7 +101,7 @@ fn has_children(value: &Value) -> bool {
 }
 
 /// Whether a key of the table at `path` must stay, with all its content.
-fn must_stay(search: &Search<'_>, path: &[Step], key: &str) -> bool {
+fn must_stay(search: &ShrinkState<'_>, path: &[PathElement], key: &str) -> bool {
     KEPT.contains(&key)
         || (search.keeps_promises && PROMISES.contains(&key))
         || (search.keeps_settings && is_setting(path, key))
@@ -110,15 +110,15 @@ fn must_stay(search: &Search<'_>, path: &[Step], key: &str) -> bool {
 /// Whether a key of the table at `path` counts as a setting.
 ///
 /// Whole topics and clients do not. Of a fault's keys only `for` does, because a fault without it may never end.
-fn is_setting(path: &[Step], key: &str) -> bool {
+fn is_setting(path: &[PathElement], key: &str) -> bool {
     match path.first() {
-        Some(Step::Key(section)) => section != "fault" || key == "for",
+        Some(PathElement::Key(section)) => section != "fault" || key == "for",
         _ => SETTING_SECTIONS.contains(&key),
     }
 }
 
 /// Tries to remove a key from the table at `path`. Returns whether the scenario still fails without it.
-fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
+fn remove_key(search: &mut ShrinkState<'_>, path: &[PathElement], key: &str) -> bool {
     let is_timeout = key.ends_with("timeout.ms") || key == "replica.lag.time.max.ms";
     let factors: &[u64] = if is_timeout { &SLOWDOWNS } else { &[1] };
     factors.iter().any(|&factor| {
@@ -133,7 +133,7 @@ fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
 }
 
 /// Lowers the numbers of partitions, replicas and clones that cannot be left out.
-pub(crate) fn reduce_counts(search: &mut Search<'_>) {
+pub(crate) fn reduce_counts(search: &mut ShrinkState<'_>) {
     for key in ["partitions", "replication.factor"] {
         for index in 0..search.file().topics.len() {
             reduce_count(search, "topic", index, key);
@@ -145,11 +145,11 @@ pub(crate) fn reduce_counts(search: &mut Search<'_>) {
 }
 
 /// Lowers `key` in one table of `section` while the scenario still fails: first by halves, and then by ones.
-fn reduce_count(search: &mut Search<'_>, section: &str, index: usize, key: &str) {
+fn reduce_count(search: &mut ShrinkState<'_>, section: &str, index: usize, key: &str) {
     let path = [
-        Step::Key(section.into()),
-        Step::Index(index),
-        Step::Key(key.into()),
+        PathElement::Key(section.into()),
+        PathElement::Index(index),
+        PathElement::Key(key.into()),
     ];
 
     let reductions: [fn(i64) -> i64; 2] = [|count| count / 2, |count| count - 1];
@@ -166,7 +166,11 @@ fn reduce_count(search: &mut Search<'_>, section: &str, index: usize, key: &str)
 
 /// Changes the value at `path`. The file stays as it is if `change` returns `None`, or if the result
 /// lacks a required key.
-fn edit<T>(file: &mut ScenarioFile, path: &[Step], change: impl FnOnce(&mut Value) -> Option<T>) {
+fn edit<T>(
+    file: &mut ScenarioFile,
+    path: &[PathElement],
+    change: impl FnOnce(&mut Value) -> Option<T>,
+) {
     let mut root = to_value(file);
     if value_at(&mut root, path).and_then(change).is_some()
         && let Some(changed) = ScenarioFile::from_value(root)
@@ -182,9 +186,9 @@ fn to_value(file: &ScenarioFile) -> Value {
     Value::try_from(file).expect("TOML can hold every value of a scenario")
 }
 
-fn value_at<'a>(root: &'a mut Value, path: &[Step]) -> Option<&'a mut Value> {
+fn value_at<'a>(root: &'a mut Value, path: &[PathElement]) -> Option<&'a mut Value> {
     path.iter().try_fold(root, |value, step| match step {
-        Step::Key(key) => value.get_mut(key),
-        Step::Index(index) => value.get_mut(*index),
+        PathElement::Key(key) => value.get_mut(key),
+        PathElement::Index(index) => value.get_mut(*index),
     })
 }

@@ -1,6 +1,6 @@
 //! Makes a failing scenario as small and plain as possible.
 //!
-//! Each pass in `PASSES` proposes changes to the file. A `Search` keeps a change if the scenario
+//! Each pass in `PASSES` proposes changes to the file. A `ShrinkState` keeps a change if the scenario
 //! still has the same [`Finding`], and repeats the passes until none succeeds. The result depends
 //! only on the input. See docs/guides/fuzzing.md.
 
@@ -18,10 +18,10 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
-use isrlab_sim::spec::invariant::Invariant;
+use isrlab_sim::spec::invariant::InvariantSpec;
 use oracle::Oracle;
 pub use oracle::checks;
-use search::{Margin, Search};
+use search::{SeedQuorum, ShrinkState};
 use serde::Serialize;
 
 pub use crate::execution::fuzz_results::SeedCount;
@@ -37,7 +37,7 @@ const SEARCH_SEEDS: Range<u64> = 2..8;
 const TEST_SEEDS: Range<u64> = 11..21;
 
 /// Proposes one kind of change to the best scenario so far.
-type Pass = fn(&mut Search<'_>);
+type Pass = fn(&mut ShrinkState<'_>);
 
 /// The passes that are repeated. Those that make runs cheaper come first.
 const PASSES: [Pass; 15] = [
@@ -166,7 +166,7 @@ pub fn shrink(
 
     let oracle = Oracle::new(&start, profile, &finding, control)?;
     let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
-    let mut search = Search::new(start, &fails, control.stop);
+    let mut search = ShrinkState::new(start, &fails, control.stop);
     // With weaker settings, a violation with an unknown cause could become one that Kafka allows.
     search.keeps_promises = oracle.has_unknown_cause();
     // An expectation or invariant is a statement about the user's own settings.
@@ -266,13 +266,13 @@ fn prepare(
 }
 
 /// Sorts the faults by time, and numbers those of each kind: `crash-1`, `crash-2`.
-fn name_faults(search: &mut Search<'_>) {
+fn name_faults(search: &mut ShrinkState<'_>) {
     // With other names an invariant could mean another fault.
     if search
         .spec()
         .invariants
         .iter()
-        .any(Invariant::names_a_fault)
+        .any(InvariantSpec::names_a_fault)
     {
         return;
     }
@@ -289,7 +289,7 @@ fn name_faults(search: &mut Search<'_>) {
 }
 
 /// Drops the seed, or replaces it with a short one.
-fn lower_seed(search: &mut Search<'_>) {
+fn lower_seed(search: &mut ShrinkState<'_>) {
     let current = search.file().seed;
     // `None` leaves the key out of the file, and compares below every seed.
     let seeds = [None].into_iter().chain(SEARCH_SEEDS.map(Some));

@@ -15,7 +15,7 @@ use isrlab_sim::summary::RunSummary;
 
 use super::{RUNS_MAX, Size};
 use crate::execution::panic::{Panic, catch_panic};
-use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError, Sampling};
+use crate::{Cell, Check, CheckKind, Control, Finding, PlanProgress, RunError, Sampling};
 
 /// Assignments do not shrink below this length, because a failure with one replica would surprise nobody.
 const REPLICAS_MIN: u32 = 2;
@@ -173,7 +173,7 @@ impl<'a> Oracle<'a> {
             .saturating_add(scenario.duration().as_nanos());
         self.runs.set(runs);
         self.virtual_ns.set(virtual_ns);
-        (self.control.progress)(&Progress {
+        (self.control.progress)(&PlanProgress {
             runs: RUNS_MAX.max(runs),
             runs_done: runs,
             classics: None,

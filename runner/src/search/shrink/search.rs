@@ -1,7 +1,7 @@
 //! Holds the best scenario so far, and decides whether a candidate replaces it.
 //!
 //! A *candidate* is the best scenario with one edit. It must fail with its own seed. Its *score* is the number of
-//! other seeds with which it fails too. A [`Margin`] sets the lowest score that is accepted, so that shrinking does
+//! other seeds with which it fails too. A [`SeedQuorum`] sets the lowest score that is accepted, so that shrinking does
 //! not turn a reliable failure into one that needs lucky timing.
 
 use std::collections::HashSet;
@@ -24,7 +24,7 @@ const LAST_RUNS_MAX: usize = 300;
 
 /// With how many of the other seeds a candidate must fail.
 #[derive(Clone, Copy)]
-pub(crate) enum Margin {
+pub(crate) enum SeedQuorum {
     /// Most seeds must fail, if they do for the best scenario. A smaller scenario is worth a few seeds.
     Majority,
     /// As many seeds must fail as for the best scenario. This keeps times away from the edge of a race.
@@ -34,7 +34,7 @@ pub(crate) enum Margin {
 }
 
 /// The state that all passes of the shrinker share.
-pub(crate) struct Search<'a> {
+pub(crate) struct ShrinkState<'a> {
     pub best: Scenario,
     /// Whether the settings that decide what Kafka promises must stay.
     pub keeps_promises: bool,
@@ -55,7 +55,7 @@ pub(crate) struct Search<'a> {
     stop: &'a AtomicBool,
 }
 
-impl<'a> Search<'a> {
+impl<'a> ShrinkState<'a> {
     /// Starts a search from `start`, which must fail with its own seed.
     pub(crate) fn new(
         start: Scenario,
@@ -63,7 +63,7 @@ impl<'a> Search<'a> {
         stop: &'a AtomicBool,
     ) -> Self {
         let failing = SEARCH_SEEDS.filter(|&seed| fails(&start, seed));
-        Search {
+        ShrinkState {
             score: failing.count(),
             best: start,
             keeps_promises: false,
@@ -121,7 +121,7 @@ impl<'a> Search<'a> {
     /// Returns whether the edit was kept.
     pub(crate) fn attempt_with(
         &mut self,
-        margin: Margin,
+        margin: SeedQuorum,
         edit: impl FnOnce(&mut ScenarioFile),
     ) -> bool {
         if self.is_exhausted() {
@@ -155,12 +155,12 @@ impl<'a> Search<'a> {
         true
     }
 
-    /// Tries an edit with the usual margin, [`Margin::Majority`].
+    /// Tries an edit with the usual margin, [`SeedQuorum::Majority`].
     pub(crate) fn attempt(&mut self, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
-        self.attempt_with(Margin::Majority, edit)
+        self.attempt_with(SeedQuorum::Majority, edit)
     }
 
-    /// Like [`Search::attempt`], for an edit that changes the random numbers. Their streams depend on
+    /// Like [`ShrinkState::attempt`], for an edit that changes the random numbers. Their streams depend on
     /// ids and names.
     pub(crate) fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
         let mut edited = self.file().clone();
@@ -202,14 +202,14 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the score of a candidate; `None` if it does not fail, or misses the margin.
-    fn score_of(&mut self, candidate: &Scenario, margin: Margin) -> Option<usize> {
+    fn score_of(&mut self, candidate: &Scenario, margin: SeedQuorum) -> Option<usize> {
         let mut score = SEARCH_SEEDS.count();
         let majority = score / 2 + 1;
         let required = match margin {
-            Margin::Majority if self.score >= majority => majority,
-            Margin::Majority => 0,
-            Margin::Same => self.score,
-            Margin::Wider => self.score + 1,
+            SeedQuorum::Majority if self.score >= majority => majority,
+            SeedQuorum::Majority => 0,
+            SeedQuorum::Same => self.score,
+            SeedQuorum::Wider => self.score + 1,
         };
         if score < required || !(self.fails)(candidate, candidate.seed()) {
             return None;

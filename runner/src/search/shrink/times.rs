@@ -7,7 +7,7 @@ use isrlab_scenarios::file::{Fault, ScenarioFile};
 use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
 
-use super::{Margin, Search};
+use super::{SeedQuorum, ShrinkState};
 
 /// Round times are multiples of these, the roundest first.
 const UNITS_MS: [u64; 6] = [10_000, 5_000, 1_000, 100, 10, 1];
@@ -23,14 +23,14 @@ const SLACK_MAX: SimDuration = SimDuration::from_secs(60);
 
 /// Lengthens the run until [`cut`]. So a change may delay the failure, and a cluster that only
 /// recovers slowly is not mistaken for one that stays broken.
-pub(crate) fn add_slack(search: &mut Search<'_>) {
+pub(crate) fn add_slack(search: &mut ShrinkState<'_>) {
     search.attempt(|file| {
         file.duration.0 += file.duration.0.min(SLACK_MAX);
     });
 }
 
 /// Ends the run at the first round time after the last step at which it has failed.
-pub(crate) fn cut(search: &mut Search<'_>) {
+pub(crate) fn cut(search: &mut ShrinkState<'_>) {
     let unit = largest_unit(search.file());
     let current = search.best.duration();
     let last = steps(search.file()).pop().unwrap_or_default();
@@ -44,14 +44,14 @@ pub(crate) fn cut(search: &mut Search<'_>) {
         if duration == current || duration >= current + unit {
             return;
         }
-        if search.attempt_with(Margin::Same, |file| file.duration = duration.into()) {
+        if search.attempt_with(SeedQuorum::Same, |file| file.duration = duration.into()) {
             return;
         }
     }
 }
 
 /// Ends each fault before as many other faults begin as possible, so that fewer faults overlap.
-pub(crate) fn end_earlier(search: &mut Search<'_>) {
+pub(crate) fn end_earlier(search: &mut ShrinkState<'_>) {
     for index in 0..search.file().faults.len() {
         let faults = search.file().faults.clone();
         let steps = steps(search.file());
@@ -68,7 +68,7 @@ pub(crate) fn end_earlier(search: &mut Search<'_>) {
             let halfway = (previous + step) / 2;
             let length = SimDuration::from_millis((halfway - start).as_millis());
             let shorten = |file: &mut ScenarioFile| file.faults[index].set_length(length);
-            if length > SimDuration::ZERO && search.attempt_with(Margin::Same, shorten) {
+            if length > SimDuration::ZERO && search.attempt_with(SeedQuorum::Same, shorten) {
                 break;
             }
         }
@@ -76,21 +76,21 @@ pub(crate) fn end_earlier(search: &mut Search<'_>) {
 }
 
 /// Moves each step to the roundest time, and among those to the earliest. The steps keep their order.
-pub(crate) fn round_steps(search: &mut Search<'_>) {
+pub(crate) fn round_steps(search: &mut ShrinkState<'_>) {
     for index in 0..steps(search.file()).len() {
         while !search.is_exhausted() && round_step(search, index) {}
     }
 }
 
 /// Tries to move one step, first with all later steps and then alone. Returns whether it moved.
-fn round_step(search: &mut Search<'_>, index: usize) -> bool {
+fn round_step(search: &mut ShrinkState<'_>, index: usize) -> bool {
     let steps = steps(search.file());
     let previous = steps[..index].last().copied().unwrap_or_default();
     let step = steps[index];
     let next = steps.get(index + 1);
 
     for target in better_times(search.file(), previous, step) {
-        if search.attempt_with(Margin::Same, |file| shift(file, step, target)) {
+        if search.attempt_with(SeedQuorum::Same, |file| shift(file, step, target)) {
             return true;
         }
 
@@ -100,7 +100,7 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
                 fault.map_times(|time| if time == step { target } else { time });
             }
         };
-        if keeps_order && search.attempt_with(Margin::Same, move_alone) {
+        if keeps_order && search.attempt_with(SeedQuorum::Same, move_alone) {
             return true;
         }
     }
@@ -139,7 +139,7 @@ fn better_times(file: &ScenarioFile, previous: SimDuration, step: SimDuration) -
 type Key = fn(&mut Fault) -> Option<&mut SimDuration>;
 
 /// Rounds the other durations of faults.
-pub(crate) fn round_delays(search: &mut Search<'_>) {
+pub(crate) fn round_delays(search: &mut ShrinkState<'_>) {
     let keys: [Key; 3] = [
         |fault| Some(&mut fault.extra.as_mut()?.0),
         |fault| Some(&mut fault.unflushed.as_mut()?.0),
@@ -151,13 +151,13 @@ pub(crate) fn round_delays(search: &mut Search<'_>) {
 }
 
 /// Rounds the lengths of faults to seconds or less. It runs last, because [`round_steps`] would undo it.
-pub(crate) fn round_lengths(search: &mut Search<'_>) {
+pub(crate) fn round_lengths(search: &mut ShrinkState<'_>) {
     let key: Key = |fault| Some(&mut fault.length.as_mut().or(fault.restart_after.as_mut())?.0);
     round_key(search, key, &LENGTH_UNITS_MS);
 }
 
 /// Rounds one duration of each fault down or up, to the largest of `units_ms` with which the scenario still fails.
-fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
+fn round_key(search: &mut ShrinkState<'_>, key: Key, units_ms: &[u64]) {
     for index in 0..search.file().faults.len() {
         // A key needs mutable access, so read the value from a copy.
         let mut fault = search.file().faults[index].clone();
@@ -173,7 +173,7 @@ fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
             .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit]);
 
         for rounded in candidates {
-            let is_accepted = search.attempt_with(Margin::Same, |file| {
+            let is_accepted = search.attempt_with(SeedQuorum::Same, |file| {
                 if let Some(value) = key(&mut file.faults[index]) {
                     *value = rounded;
                 }
@@ -186,12 +186,12 @@ fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
 }
 
 /// Lengthens the gaps between steps if the scenario then fails with more seeds.
-pub(crate) fn widen(search: &mut Search<'_>) {
+pub(crate) fn widen(search: &mut ShrinkState<'_>) {
     for index in 0..steps(search.file()).len() {
         for unit in units(search.file()).into_iter().take(WIDENING_UNITS) {
             if !search.is_exhausted() {
                 let step = steps(search.file())[index];
-                search.attempt_with(Margin::Wider, |file| shift(file, step, step + unit));
+                search.attempt_with(SeedQuorum::Wider, |file| shift(file, step, step + unit));
             }
         }
     }

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_protocol::{Offset, TermId};
+use isrlab_protocol::{Offset, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Evidence, Interest, Observer, PartitionIndex, RecordEvent};
-use isrlab_sim::spec::{ClusterSpec, Effect, PartitionAction};
+use isrlab_sim::spec::{ClusterSpec, FaultEffect, PartitionAction};
 use isrlab_sim::summary::RunSummary;
 use proptest::prelude::*;
 
 #[derive(Default)]
 struct Partition {
     replicas: BTreeSet<i32>,
-    /// By broker: the term of each record, as an index into [`NaiveLags::terms`].
+    /// By broker: the stint of each record, as an index into [`NaiveLags::stints`].
     logs: BTreeMap<i32, Vec<usize>>,
     high_watermarks: BTreeMap<i32, Offset>,
     /// The broker that began the highest epoch.
@@ -64,8 +64,8 @@ impl Partition {
 
 pub(crate) struct NaiveLags {
     partitions: Vec<Partition>,
-    terms: Vec<TermId>,
-    faults: Vec<Effect>,
+    stints: Vec<StintId>,
+    faults: Vec<FaultEffect>,
     has_reassignment: bool,
     end_of_load: SimTime,
     follower_max: Offset,
@@ -88,7 +88,7 @@ impl NaiveLags {
         }
         NaiveLags {
             partitions,
-            terms: Vec::new(),
+            stints: Vec::new(),
             faults: spec
                 .faults
                 .iter()
@@ -157,16 +157,16 @@ impl NaiveLags {
         match event {
             RecordEvent::Appended { replica, span, .. }
             | RecordEvent::Replicated { replica, span } => {
-                if !self.terms.contains(&span.term) {
-                    self.terms.push(span.term);
+                if !self.stints.contains(&span.stint) {
+                    self.stints.push(span.stint);
                 }
-                let term = self
-                    .terms
+                let stint = self
+                    .stints
                     .iter()
-                    .position(|&known| known == span.term)
+                    .position(|&known| known == span.stint)
                     .unwrap();
                 self.log(replica.partition, replica.broker)
-                    .resize(span.end as usize, term);
+                    .resize(span.end as usize, stint);
             }
             RecordEvent::HighWatermark {
                 replica, offset, ..
@@ -216,7 +216,7 @@ impl NaiveLags {
             &Change::FaultStarted { fault, .. }
                 if matches!(
                     self.faults[fault],
-                    Effect::Partition(_, PartitionAction::DeleteRecords)
+                    FaultEffect::Partition(_, PartitionAction::DeleteRecords)
                 ) =>
             {
                 for partition in &mut self.partitions {

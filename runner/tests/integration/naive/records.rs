@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use isrlab_protocol::{Acks, Offset, ProduceError, TermId};
+use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
     Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex, RecordEvent,
@@ -15,8 +15,8 @@ use proptest::prelude::*;
 
 /// Producer, partition, and the number of the record.
 type RecordId = (u32, PartitionIndex, u64);
-/// Partition, term and offset.
-type Position = (PartitionIndex, TermId, Offset);
+/// Partition, stint and offset.
+type Position = (PartitionIndex, StintId, Offset);
 
 /// How the wait of a valid record ends.
 #[derive(Clone, Copy, PartialEq)]
@@ -28,7 +28,7 @@ enum Ending {
 }
 
 /// What became of the records of some producers.
-struct Results {
+struct RecordOutcomes {
     records: RecordCounts,
     wait_max: Option<SimDuration>,
     /// The partition, the start and the end of each outage, sorted.
@@ -79,7 +79,7 @@ fn ids(batch: Batch) -> impl Iterator<Item = RecordId> {
 }
 
 fn positions(partition: PartitionIndex, span: Span) -> impl Iterator<Item = Position> {
-    (span.start..span.end).map(move |offset| (partition, span.term, offset))
+    (span.start..span.end).map(move |offset| (partition, span.stint, offset))
 }
 
 fn replica(partition: PartitionIndex, broker: i32) -> Replica {
@@ -153,7 +153,7 @@ impl NaiveChecker {
             (found.reads.lost, found.reads.again),
             (read_and_lost as u64, self.read_again)
         );
-        let sum = |of: fn(Interval) -> u64| {
+        let sum = |of: fn(IntervalTotals) -> u64| {
             found
                 .overview
                 .iter()
@@ -178,7 +178,7 @@ impl NaiveChecker {
         waits: &[(u32, PartitionIndex, SimTime, SimTime)],
         kept: &BTreeSet<RecordId>,
         is_selected: impl Fn(u32) -> bool,
-    ) -> Results {
+    ) -> RecordOutcomes {
         let count = |ids: &mut dyn Iterator<Item = &RecordId>| {
             ids.filter(|id| is_selected(id.0)).count() as u64
         };
@@ -236,7 +236,7 @@ impl NaiveChecker {
             }
             overlaps
         });
-        Results {
+        RecordOutcomes {
             records,
             wait_max,
             outages: late,
@@ -514,7 +514,7 @@ impl Observer for NaiveChecker {
                             self.content.insert(position, id);
                         }
                         self.batches
-                            .insert((replica.partition, span.term, span.end - 1), batch);
+                            .insert((replica.partition, span.stint, span.end - 1), batch);
                         self.find_lost(at, ids(batch));
                     }
                     RecordEvent::Expired { partition, span } => {

@@ -18,7 +18,7 @@ mod timer;
 pub use batch::{ProducerBatch, RequestKind};
 pub use limits::{ProducerTimeout, SizeLimit};
 pub use metadata::{Leader, VersionedLeaders};
-pub use producer::{Producer, ProducerEffects, Shortage, StickyPartitioner, Timer};
+pub use producer::{Producer, ProducerEffects, ProducerTimer, Shortage, StickyPartitioner};
 pub(crate) use settings::setup_timeout;
 pub use settings::{
     ClientRules, ConsumerSettings, OffsetReset, ProducerSettings, ProducerSettingsError, Stickiness,

@@ -52,7 +52,7 @@ pub fn check_step<const R: usize>(
     checked.record(IsrContainsLeader, leader.isr().contains(leader.slot()));
     if previous.high_watermark > 0 {
         checked.record(
-            HighWatermarkMonotonic,
+            HighWatermarkHolds,
             high_watermark >= previous.high_watermark,
         );
     }
@@ -74,13 +74,10 @@ pub fn check_step<const R: usize>(
         checked.record(IsrWithinReplicas, joined.is_subset_of(leader.replicas()));
     }
     if previous.log_end_offset > 0 {
-        checked.record(LogEndMonotonic, log_end_offset >= previous.log_end_offset);
+        checked.record(LogEndHolds, log_end_offset >= previous.log_end_offset);
     }
     if previous.acknowledged_end > 0 {
-        checked.record(
-            AcknowledgedIsCommitted,
-            previous.acknowledged_end <= high_watermark,
-        );
+        checked.record(AckedByIsr, previous.acknowledged_end <= high_watermark);
     }
 
     previous.log_end_offset = log_end_offset;
@@ -191,7 +188,7 @@ mod tests {
             (
                 leader(9, 4, 0b111),
                 previous(9, 5, 0),
-                Some(Property::HighWatermarkMonotonic),
+                Some(Property::HighWatermarkHolds),
             ),
             (
                 leader(9, 6, 0b111),
@@ -207,7 +204,7 @@ mod tests {
             (
                 leader(8, 5, 0b111),
                 previous(9, 5, 0),
-                Some(Property::LogEndMonotonic),
+                Some(Property::LogEndHolds),
             ),
             (
                 leader(9, 5, 0b110),
@@ -222,7 +219,7 @@ mod tests {
             (
                 leader(9, 5, 0b111),
                 previous(9, 5, 6),
-                Some(Property::AcknowledgedIsCommitted),
+                Some(Property::AckedByIsr),
             ),
         ];
         for (leader, mut previous, expected) in cases {

@@ -31,7 +31,7 @@ mod tests;
 pub use settings::LeaderSettings;
 
 use crate::follower_state::{FetchObservation, FollowerState, FollowerTimers};
-use crate::membership::{Election, FollowerView, JoinView};
+use crate::membership::{EpochStart, FollowerView, JoinView};
 use crate::produce::{Acks, ProduceError};
 use crate::profile::HighWatermarkOnFetch;
 use crate::replica_set::ReplicaSet;
@@ -355,12 +355,12 @@ impl<const R: usize> PartitionLeader<R> {
     /// The high watermark can rise, because the leader may be the only member.
     pub fn become_leader(&mut self, settings: &LeaderSettings, isr: ReplicaSet, now: TimeMs) {
         let election = if self.leading {
-            Election::SameLeader
+            EpochStart::SameLeader
         } else {
-            Election::NewLeader
+            EpochStart::NewLeader
         };
         self.leading = true;
-        if election == Election::NewLeader {
+        if election == EpochStart::NewLeader {
             self.timers = [FollowerTimers::started(now); R];
             self.rule_states = None;
         }

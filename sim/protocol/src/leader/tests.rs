@@ -40,7 +40,7 @@ fn under_min_isr_is_strictly_fewer() {
 }
 
 #[test]
-fn a_term_begins_and_ends() {
+fn a_leader_epoch_begins_and_ends() {
     let settings = settings(IsrProfile::EqualLeo, 1);
     let mut leader = PartitionLeader::<3>::new(3, 1, NOW);
     assert!(!leader.is_leading() && leader.isr().is_empty());

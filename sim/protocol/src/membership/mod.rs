@@ -22,7 +22,7 @@ pub use join::JoinRule;
 pub(crate) use join::JoinView;
 pub use out_of_sync::LagLimits;
 pub(crate) use out_of_sync::OutOfSyncRule;
-pub(crate) use reset::Election;
+pub(crate) use reset::EpochStart;
 pub use reset::NewLeaderReset;
 
 use super::types::TimeMs;

@@ -11,7 +11,7 @@ use crate::{Offset, TimeMs};
 
 /// An offset and the time at which it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Reading {
+pub struct OffsetReading {
     /// An offset of the source partition.
     pub offset: Offset,
     /// For an end offset, the time at the source. For the LRO, the time of the producer's callback.
@@ -22,9 +22,9 @@ pub struct Reading {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct MeterState {
     /// The end offset that the metric is based on; for `last-polled`, the offset of the last polled record.
-    pub leo: Option<Reading>,
+    pub leo: Option<OffsetReading>,
     /// The last replicated offset; for `flushed`, the offset in the offset store.
-    pub lro: Option<Reading>,
+    pub lro: Option<OffsetReading>,
     /// The reported lag in records; `None` if unknown.
     pub reported: Option<i64>,
 }
@@ -104,7 +104,7 @@ impl LagMeter {
             return;
         }
 
-        let lro = stored.map(|offset| Reading { offset, at: now });
+        let lro = stored.map(|offset| OffsetReading { offset, at: now });
         self.state = MeterState {
             lro,
             ..MeterState::default()
@@ -113,7 +113,7 @@ impl LagMeter {
 
     /// Records a poll. `log_end` is the end offset in the fetch response. `records` has the first
     /// and the last polled offset, if any. Returns whether the formula uses this end offset.
-    pub fn polled(&mut self, log_end: Reading, records: Option<(Offset, Offset)>) -> bool {
+    pub fn polled(&mut self, log_end: OffsetReading, records: Option<(Offset, Offset)>) -> bool {
         match self.formula {
             MirrorFormula::Proposed14112 => self.update_lag(log_end),
             MirrorFormula::Corrected14112 => {
@@ -127,7 +127,7 @@ impl LagMeter {
                 self.update_lag(log_end);
             }
             MirrorFormula::LastPolled => match records {
-                Some((_, last)) => self.update_lag(Reading {
+                Some((_, last)) => self.update_lag(OffsetReading {
                     offset: last,
                     at: log_end.at,
                 }),
@@ -141,19 +141,19 @@ impl LagMeter {
     /// Records that the target has acknowledged the record at this source offset.
     pub fn replicated(&mut self, offset: Offset, now: TimeMs) {
         if self.formula != MirrorFormula::Flushed {
-            self.state.lro = Some(Reading { offset, at: now });
+            self.state.lro = Some(OffsetReading { offset, at: now });
         }
     }
 
     /// Records that the task has flushed its offset to the offset store.
     pub fn flushed(&mut self, stored: Option<Offset>, now: TimeMs) {
         if self.formula == MirrorFormula::Flushed {
-            self.state.lro = stored.map(|offset| Reading { offset, at: now });
+            self.state.lro = stored.map(|offset| OffsetReading { offset, at: now });
         }
     }
 
     /// Records a periodic sample of the end offset. Returns whether the formula uses it.
-    pub fn sampled(&mut self, log_end: Reading, now: TimeMs) -> bool {
+    pub fn sampled(&mut self, log_end: OffsetReading, now: TimeMs) -> bool {
         if !self.formula.is_sampled() {
             return false;
         }
@@ -170,7 +170,7 @@ impl LagMeter {
     }
 
     /// Stores a new end offset and recomputes the lag. A new LRO alone does not change the lag.
-    fn update_lag(&mut self, leo: Reading) {
+    fn update_lag(&mut self, leo: OffsetReading) {
         self.state.leo = Some(leo);
 
         let lro = self.state.lro.map(|lro| lro.offset);
@@ -199,8 +199,8 @@ impl LagMeter {
 mod tests {
     use super::*;
 
-    fn read(offset: Offset) -> Reading {
-        Reading {
+    fn read(offset: Offset) -> OffsetReading {
+        OffsetReading {
             offset,
             at: TimeMs(0),
         }

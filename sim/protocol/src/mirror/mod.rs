@@ -8,7 +8,7 @@
 mod meter;
 mod task;
 
-pub use meter::{LagMeter, MeterState, Reading};
+pub use meter::{LagMeter, MeterState, OffsetReading};
 
 pub use crate::formula::MirrorFormula;
 pub use task::SourceTask;

@@ -23,7 +23,7 @@ use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::ClientProfile;
 use crate::time::{SimDuration, SimTime};
-use crate::{Offset, TermId, UNKNOWN_OFFSET};
+use crate::{Offset, StintId, UNKNOWN_OFFSET};
 
 /// A timer for [`Consumer::on_timer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ pub struct PollResult {
     /// the range is empty and starts at the new position.
     pub offsets: Range<Offset>,
     /// Identifies the leader and the leader epoch that appended the last record.
-    pub term: TermId,
+    pub stint: StintId,
     /// The leader's high watermark at the time of its response.
     pub high_watermark: Offset,
 }
@@ -108,8 +108,8 @@ struct Position {
     last_response_number: u64,
     /// The next offset to read. If the consumer starts after time 0, it is [`UNKNOWN_OFFSET`] until a reset.
     offset: Offset,
-    /// Identifies the leader epoch of the record before `offset`; [`TermId::EMPTY`] if that is unknown.
-    term: TermId,
+    /// Identifies the leader epoch of the record before `offset`; [`StintId::EMPTY`] if that is unknown.
+    stint: StintId,
     leader: Option<Leader>,
     /// The broker whose fetch session includes the partition.
     session: Option<BrokerIndex>,
@@ -171,7 +171,7 @@ pub struct InitialLog {
     /// The partition to read.
     pub partition: PartitionIndex,
     /// Identifies the leader epoch of the last record in the leader's log.
-    pub term: TermId,
+    pub stint: StintId,
     /// The end of the records that a consumer can read.
     pub high_watermark: Offset,
 }
@@ -246,7 +246,7 @@ impl Consumer {
         let position = |log: &InitialLog| {
             let InitialLog {
                 partition,
-                term,
+                stint,
                 high_watermark,
             } = *log;
             let offset = reset_offset(&client, 0..high_watermark);
@@ -254,7 +254,7 @@ impl Consumer {
                 partition,
                 last_response_number: 0,
                 offset,
-                term: cx.arena.records.history.at(term, offset),
+                stint: cx.arena.records.history.at(stint, offset),
                 leader: cx.arena.metadata.leader(metadata_version, partition.0),
                 session: None,
                 retry_at: SimTime::ZERO,
@@ -322,7 +322,7 @@ impl Consumer {
 
         for position in &mut self.positions {
             position.offset = UNKNOWN_OFFSET;
-            position.term = TermId::EMPTY;
+            position.stint = StintId::EMPTY;
             position.confirmed_at = start;
             position.caught_up_at = None;
         }
@@ -457,7 +457,7 @@ impl Consumer {
         let index = self.index_of(partition);
         self.leave_session(index);
         self.positions[index].offset = offset;
-        self.positions[index].term = TermId::EMPTY;
+        self.positions[index].stint = StintId::EMPTY;
         self.mark_changed(index);
     }
 
@@ -650,7 +650,7 @@ impl Consumer {
                     partition: position.partition,
                     leader_epoch: leader.epoch,
                     offset: position.offset,
-                    term: position.term,
+                    stint: position.stint,
                 });
             } else if is_led {
                 let retry_at = position.retry_at;
@@ -695,11 +695,11 @@ impl Consumer {
             if !has_succeeded {
                 errors += 1;
             } else if self.pace == Pace::Polled {
-                let Position { offset, term, .. } = self.positions[index];
+                let Position { offset, stint, .. } = self.positions[index];
                 polled.push(PollResult {
                     index,
                     offsets: offset - result.records()..offset,
-                    term,
+                    stint,
                     high_watermark: result.high_watermark,
                 });
             }
@@ -744,7 +744,7 @@ impl Consumer {
                     ));
                 }
                 let history = &cx.arena.records.history;
-                for span in history.spans(result.term, from..from + records) {
+                for span in history.spans(result.stint, from..from + records) {
                     cx.emit(NodeEvent::Read {
                         consumer: self.id,
                         partition: result.partition,
@@ -791,7 +791,7 @@ impl Consumer {
         }
         if to != from {
             position.offset = to;
-            position.term = cx.arena.records.history.at(result.term, to);
+            position.stint = cx.arena.records.history.at(result.stint, to);
             self.mark_changed(index);
         }
         true

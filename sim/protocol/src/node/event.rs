@@ -59,7 +59,7 @@ pub enum NodeEvent<'a> {
     Retried {
         /// The leader.
         replica: &'a Replica,
-        /// Resolves the terms of the leader's log.
+        /// Resolves the stints of the leader's log.
         history: &'a History,
         /// The batch as its producer sent it.
         batch: &'a ProduceBatch,
@@ -224,7 +224,7 @@ pub enum NodeEvent<'a> {
         consumer: u32,
         /// The partition that has the records.
         partition: PartitionIndex,
-        /// Records of one term. A response with several terms has an event for each.
+        /// Records of one stint. A response with several stints has an event for each.
         span: Span,
     },
     /// A consumer got records. It last got some, or was at the log end, at this time.

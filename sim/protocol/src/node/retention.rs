@@ -8,7 +8,7 @@
 //! of it. For example, two appends of ten records leave the states `0..10` and `0..20`. A log that is
 //! truncated to offset 10 uses the first. Old states are thinned out to save memory.
 //!
-//! - A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! - A *stint* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 //! - *Stored* records exist before the run starts. Their segments are computed on demand.
 //! - The *true time* (`now`) is what a correct clock reads. A broker's `clock` and timestamps can be wrong.
 
@@ -20,7 +20,7 @@ use crate::log::Span;
 use crate::properties::retention::{DatedBatch, YoungestBatches};
 use crate::records::{BatchSize, Records};
 use crate::timestamp::NO_TIMESTAMP;
-use crate::{Offset, Profile, TermId, TimeMs};
+use crate::{Offset, Profile, StintId, TimeMs};
 
 const WEEK: TimeMs = TimeMs(168 * 3_600_000);
 /// The stored records of a partition form about this many segments at most.
@@ -135,7 +135,7 @@ impl Segment {
     }
 }
 
-/// The segments of one term, with some of their earlier states, to which a truncation returns.
+/// The segments of one stint, with some of their earlier states, to which a truncation returns.
 #[derive(Clone, Debug, Default)]
 struct States {
     /// The states, in ascending order of their end offsets.
@@ -180,8 +180,8 @@ pub struct PartitionSegments {
     pub(super) requested_start: Offset,
     /// The times of the records that no leader has deleted. Only `retention-keeps-recent` reads them.
     pub(super) youngest: YoungestBatches,
-    /// The term of the stored records.
-    stored_term: TermId,
+    /// The stint of the stored records.
+    stored_stint: StintId,
 }
 
 impl PartitionSegments {
@@ -191,8 +191,8 @@ impl PartitionSegments {
             limits,
             stored_records: stored.end,
             has_time_index: profile.has_time_index,
-            states_by_term: BTreeMap::new(),
-            deleted_log: TermId::EMPTY,
+            states_by_stint: BTreeMap::new(),
+            deleted_log: StintId::EMPTY,
             deleted_until: 0,
         };
         PartitionSegments {
@@ -200,17 +200,17 @@ impl PartitionSegments {
             actual,
             requested_start: 0,
             youngest: YoungestBatches::default(),
-            stored_term: stored.term,
+            stored_stint: stored.stint,
         }
     }
 
     /// Checks `retention-keeps-recent` for a deletion at `offsets`, when the broker's clock reads `clock`.
-    /// `log` is the last term of the log, and `end` is its log end offset.
+    /// `log` is the last stint of the log, and `end` is its log end offset.
     ///
     /// Returns `None` if the deleted records have no time, or `retention.bytes` allows deleting them.
     pub(super) fn keeps_recent(
         &self,
-        log: TermId,
+        log: StintId,
         end: Offset,
         offsets: Range<Offset>,
         clock: TimeMs,
@@ -219,7 +219,7 @@ impl PartitionSegments {
         let limits = self.actual.limits;
         let mut deleted = Vec::new();
         for span in records.history.spans(log, offsets) {
-            if span.term == self.stored_term {
+            if span.stint == self.stored_stint {
                 // Stored records are in order of time.
                 let time = limits.stored_timestamp(span.end - 1, self.actual.stored_records);
                 deleted.push(DatedBatch { span, time });
@@ -249,9 +249,9 @@ pub(super) struct Segments {
     stored_records: Offset,
     /// Whether segments know their timestamps (KIP-33). Otherwise they have only the times of their files.
     has_time_index: bool,
-    states_by_term: BTreeMap<TermId, States>,
-    /// The last term of the log that a leader deleted from last.
-    deleted_log: TermId,
+    states_by_stint: BTreeMap<StintId, States>,
+    /// The last stint of the log that a leader deleted from last.
+    deleted_log: StintId,
     /// The start offset of `deleted_log` after that deletion.
     deleted_until: Offset,
 }
@@ -262,19 +262,19 @@ impl Segments {
         // The runs come newest first.
         let run = records
             .history
-            .runs(replica.term, replica.state.log_end_offset())
+            .runs(replica.stint, replica.state.log_end_offset())
             .find(|run| run.start <= offset)
             .expect("the log has the record");
         let states = self
-            .states_by_term
-            .get(&run.term)
+            .states_by_stint
+            .get(&run.stint)
             .map_or(&[][..], |states| &states.by_end);
 
         let position = states.partition_point(|state| state.end <= offset);
         let state = match states.get(position) {
             Some(&state) => state,
             // No append has left a state, so the record is from before the run.
-            None => self.stored_at(offset, run.end, records.batch_at(run.term, 0, run.end)),
+            None => self.stored_at(offset, run.end, records.batch_at(run.stint, 0, run.end)),
         };
         let end = state.end.min(run.end);
         Segment { end, ..state }
@@ -322,7 +322,7 @@ impl Segments {
         let end = self.deleted_until.min(replica.state.log_end_offset());
         let differing = records
             .history
-            .difference(self.deleted_log, replica.term, end);
+            .difference(self.deleted_log, replica.stint, end);
         differing.map_or(end, |offsets| offsets.start)
     }
 
@@ -356,30 +356,30 @@ impl Segments {
         now: TimeMs,
         records: &Records,
     ) -> bool {
-        let term = leader.term;
+        let stint = leader.stint;
         let base = leader.state.log_end_offset();
         let end = base + Offset::from(batch.records);
         let batch = Segment::of(base..end, batch.bytes.into(), timestamp, now);
 
         let active = match self
-            .states_by_term
-            .get(&term)
+            .states_by_stint
+            .get(&stint)
             .and_then(|states| states.by_end.last())
         {
             Some(&active) => Some(active),
             // The log is empty.
             None if self.start(leader, records) == base => None,
-            // The first batch of a term continues the last segment of the earlier records.
+            // The first batch of a stint continues the last segment of the earlier records.
             None => {
                 let last = self.at(leader, base - 1, records);
-                let (_, bytes) = records.fit(term, last.start.min(base - 1)..base, u64::MAX);
+                let (_, bytes) = records.fit(stint, last.start.min(base - 1)..base, u64::MAX);
                 Some(Segment { bytes, ..last })
             }
         };
 
         let extended = active.and_then(|active| active.with(batch, &self.limits));
-        self.states_by_term
-            .entry(term)
+        self.states_by_stint
+            .entry(stint)
             .or_default()
             .push(extended.unwrap_or(batch));
         extended.is_none()
@@ -407,9 +407,9 @@ impl Segments {
         if let Some(limit) = self.limits.bytes
             && start < end
         {
-            let (_, log_bytes) = records.fit(replica.term, start..end, u64::MAX);
+            let (_, log_bytes) = records.fit(replica.stint, start..end, u64::MAX);
             let excess_bytes = log_bytes.saturating_sub(limit);
-            let (excess_records, _) = records.fit(replica.term, start..end, excess_bytes);
+            let (excess_records, _) = records.fit(replica.stint, start..end, excess_bytes);
             offset += excess_records;
         }
 
@@ -438,10 +438,10 @@ impl Segments {
     ) -> Range<Offset> {
         offsets.start = offsets.start.max(self.start(leader, records));
         if !offsets.is_empty() {
-            self.deleted_log = leader.term;
+            self.deleted_log = leader.stint;
             self.deleted_until = offsets.end;
-            for run in records.history.runs(leader.term, offsets.end) {
-                if let Some(states) = self.states_by_term.get_mut(&run.term) {
+            for run in records.history.runs(leader.stint, offsets.end) {
+                if let Some(states) = self.states_by_stint.get_mut(&run.stint) {
                     states.by_end.retain(|state| state.end > run.end);
                 }
             }
@@ -460,14 +460,14 @@ mod tests {
     /// The others form one segment, and have the times 10 s, 30 s and 20 s.
     fn keeps_recent(new_start: Offset, clock_s: i64, bytes: Option<u64>) -> Option<bool> {
         let time = |seconds: i64| CLOCK_AT_START_MS + TimeMs(seconds * 1_000);
-        let record = |term, start| Span {
-            term,
+        let record = |stint, start| Span {
+            stint,
             start,
             end: start + 1,
         };
         let mut records = Records::default();
-        let stored = records.begin(TermId::EMPTY, 0, 0);
-        let term = records.begin(stored, 1, 0);
+        let stored = records.begin(StintId::EMPTY, 0, 0);
+        let stint = records.begin(stored, 1, 0);
 
         let limits = Retention {
             bytes,
@@ -478,12 +478,12 @@ mod tests {
         let mut segments = PartitionSegments::new(limits, record(stored, 0), &profile, false);
         for (offset, seconds) in [(1, 10), (2, 30), (3, 20)] {
             let batch = DatedBatch {
-                span: record(term, offset),
+                span: record(stint, offset),
                 time: time(seconds),
             };
             segments.youngest.extend_segment(batch);
         }
-        segments.keeps_recent(term, 4, 0..new_start, time(clock_s), &records)
+        segments.keeps_recent(stint, 4, 0..new_start, time(clock_s), &records)
     }
 
     #[test]

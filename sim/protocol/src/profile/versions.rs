@@ -39,7 +39,7 @@ const fn parse_all<const N: usize>(texts: [&str; N]) -> [KafkaVersion; N] {
 
 /// Returns the rules of the KRaft controller of a version.
 const fn kraft(major: u8, minor: u8) -> ControllerRules {
-    match kraft::ControllerRules::of(major, minor) {
+    match kraft::KraftRules::of(major, minor) {
         Some(rules) => ControllerRules::Kraft(rules),
         None => panic!("a version with KRaft"),
     }
@@ -47,7 +47,7 @@ const fn kraft(major: u8, minor: u8) -> ControllerRules {
 
 /// Returns the rules of the ZooKeeper controller of a version.
 const fn zookeeper(major: u8, minor: u8) -> ControllerRules {
-    ControllerRules::ZooKeeper(zookeeper::ControllerRules::of(major, minor))
+    ControllerRules::ZooKeeper(zookeeper::ZooKeeperRules::of(major, minor))
 }
 
 /// Returns the throttle rules of a version before 3.8.
@@ -118,9 +118,9 @@ impl Profile {
                              (KAFKA-4214). Replication can be throttled (KIP-73).", {
                 has_time_index = true;
                 throttle = throttle(LagWithoutRecords::Updated);
-                controller = ControllerRules::ZooKeeper(zookeeper::ControllerRules {
+                controller = ControllerRules::ZooKeeper(zookeeper::ZooKeeperRules {
                     assigns_dead_brokers: true,
-                    ..zookeeper::ControllerRules::of(0, 10)
+                    ..zookeeper::ZooKeeperRules::of(0, 10)
                 });
                 fetch_size_rule = FetchSizeRule::FirstRecordAlways;
                 defaults.replica_fetch_response_max_bytes = 10 * 1024 * 1024;

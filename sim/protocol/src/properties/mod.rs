@@ -157,7 +157,7 @@ macro_rules! properties {
 }
 
 properties! {
-    Guarantee AcknowledgedIsKept {
+    Guarantee CommittedIsKept {
         name: "committed-is-kept",
         sentence: "no acknowledged record is lost",
         violation: "acknowledged records were lost",
@@ -166,7 +166,7 @@ properties! {
         observability: Always,
         applies: |_| true,
     }
-    Guarantee ReadIsKept {
+    Guarantee ReadConsistent {
         name: "read-consistent",
         sentence: "no record that a consumer has read is lost",
         violation: "records that a consumer had read were lost",
@@ -193,7 +193,7 @@ properties! {
         observability: Always,
         applies: |_| true,
     }
-    Guarantee LogsAgree {
+    Guarantee NoDivergence {
         name: "no-divergence",
         sentence: "two replicas have the same records below the high watermarks of both",
         violation: "two replicas had different committed records",
@@ -229,7 +229,7 @@ properties! {
         observability: ByEffects,
         applies: |_| true,
     }
-    Guarantee HighWatermarkMonotonic {
+    Guarantee HighWatermarkHolds {
         name: "high-watermark-holds",
         sentence: "the high watermark never falls under one leader",
         violation: "the high watermark fell under one leader",
@@ -276,7 +276,7 @@ properties! {
         observability: Never,
         applies: |_| true,
     }
-    Guarantee LogEndMonotonic {
+    Guarantee LogEndHolds {
         name: "log-end-holds",
         sentence: "the log end offset never falls under one leader",
         violation: "the log end offset fell under one leader",
@@ -285,7 +285,7 @@ properties! {
         observability: Never,
         applies: |_| true,
     }
-    Guarantee AcknowledgedIsCommitted {
+    Guarantee AckedByIsr {
         name: "acked-by-isr",
         sentence: "a record with acks=all is acknowledged only after it is committed, and only with min.insync.replicas ISR members",
         violation: "a record with acks=all was acknowledged before it was committed, or below min.insync.replicas",
@@ -366,7 +366,7 @@ properties! {
         observability: Never,
         applies: |subject| !subject.has_zookeeper,
     }
-    Guarantee IsrAndElrDisjoint {
+    Guarantee IsrAndElrApart {
         name: "isr-and-elr-apart",
         sentence: "no broker is both in the ISR and among the eligible leader replicas",
         violation: "a broker was both in the ISR and among the eligible leader replicas",
@@ -487,7 +487,7 @@ properties! {
     }
 
     // Mirrors and share groups.
-    Guarantee LagNeverUnderstated {
+    Guarantee NeverUnderstated {
         name: "never-understated",
         sentence: "when it is computed, the lag (0 if negative) is at least the backlog, apart from records that have just arrived",
         violation: "the reported lag was too low",
@@ -496,7 +496,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
-    Guarantee LagNeverOverstated {
+    Guarantee NeverOverstated {
         name: "never-overstated",
         sentence: "a mirror's lag is at most the backlog when its inputs were read",
         violation: "the reported lag was too high",
@@ -505,7 +505,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_mirror,
     }
-    Guarantee LagNeverNegative {
+    Guarantee NeverNegative {
         name: "never-negative",
         sentence: "the lag is at least 0",
         violation: "the reported lag was negative",
@@ -514,7 +514,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
-    Guarantee LagMonotone {
+    Guarantee Monotone {
         name: "monotone",
         sentence: "the lag rises by no more than the new records",
         violation: "the reported lag rose by more than the new records",
@@ -523,7 +523,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
-    Guarantee LagRiseIsReal {
+    Guarantee RiseIsReal {
         name: "rise-is-real",
         sentence: "the lag rises by more than the new records only if the backlog does",
         violation: "the reported lag rose by more than the new records, but the backlog did not",
@@ -532,7 +532,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_mirror || subject.has_share_group,
     }
-    Guarantee LagReachesZero {
+    Guarantee ReachesZero {
         name: "reaches-zero",
         sentence: "the lag becomes 0 when the backlog is gone",
         violation: "the reported lag did not become 0 when the backlog was gone",
@@ -550,7 +550,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_mirror,
     }
-    Guarantee LagExact {
+    Guarantee Exact {
         name: "exact",
         sentence: "with no write in flight, a share group's new lag equals its backlog",
         violation: "a share group's reported lag differed from its backlog",
@@ -568,7 +568,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_share_group,
     }
-    Guarantee NoRecordSkipped {
+    Guarantee NoRecordLost {
         name: "no-record-lost",
         sentence: "the leader of a share group skips no unfinished record",
         violation: "a share group skipped unfinished records",
@@ -595,7 +595,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_share_group,
     }
-    Guarantee ArchivedForReason {
+    Guarantee ArchivedForAReason {
         name: "archived-for-a-reason",
         sentence: "a share group archives a record only if it was rejected or deleted, or has reached the delivery limit",
         violation: "a share group archived a record that it had to deliver again",
@@ -651,7 +651,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_timestamps,
     }
-    Guarantee WholeBatch {
+    Guarantee WholeBatchOrNothing {
         name: "whole-batch-or-nothing",
         sentence: "a batch is stored whole and in order, or not at all",
         violation: "a batch was stored in part or out of order",
@@ -678,7 +678,7 @@ properties! {
         observability: Never,
         applies: |subject| subject.has_timestamps,
     }
-    Guarantee LogAppendTimeMonotonic {
+    Guarantee LogAppendTimeHolds {
         name: "log-append-time-holds",
         sentence: "LogAppendTime never falls under one leader",
         violation: "LogAppendTime fell under one leader",
@@ -688,7 +688,7 @@ properties! {
         applies: |subject| subject.has_timestamps,
     }
 
-    SelfCheck TimeMonotonic {
+    SelfCheck TimeMovesForward {
         name: "time-moves-forward",
         sentence: "events happen in the order of their times",
         violation: "isrlab handled events out of order",
@@ -697,7 +697,7 @@ properties! {
         observability: Never,
         applies: |_| true,
     }
-    SelfCheck HistoryIsConsistent {
+    SelfCheck HistoryAddsUp {
         name: "history-adds-up",
         sentence: "every record has exactly one outcome, and the final logs match the events",
         violation: "isrlab's counts of records do not add up",
@@ -809,5 +809,21 @@ impl Checked {
     /// Returns the violated property that comes first in [`Property::ALL`].
     pub fn first_violation(self) -> Option<Property> {
         self.violated.iter().next()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Property;
+
+    #[test]
+    fn each_variant_is_its_public_name_in_camel_case() {
+        for property in Property::ALL {
+            let words = property.name().split('-');
+            let expected: String = words
+                .map(|word| word[..1].to_uppercase() + &word[1..])
+                .collect();
+            assert_eq!(format!("{property:?}"), expected);
+        }
     }
 }

@@ -7,16 +7,16 @@
 
 use smallvec::SmallVec;
 
-use crate::{History, LogOffsets, Offset, ReplicaSet, ReplicaSlot, TermId};
+use crate::{History, LogOffsets, Offset, ReplicaSet, ReplicaSlot, StintId};
 
-/// Identifies a record: the term in which a leader wrote it (see [`crate::log`]), and its offset.
-pub type RecordId = (TermId, Offset);
+/// Identifies a record: the stint in which a leader wrote it (see [`crate::log`]), and its offset.
+pub type RecordId = (StintId, Offset);
 
 /// The part of a replica that the properties read.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaView {
-    /// The last term of its log.
-    pub(crate) term: TermId,
+    /// The last stint of its log.
+    pub(crate) stint: StintId,
     pub(crate) log: LogOffsets,
     /// The replica's broker accepts connections.
     pub(crate) is_serving: bool,
@@ -27,7 +27,7 @@ pub struct ReplicaView {
 /// One partition on all brokers and in the controller.
 #[derive(Debug)]
 pub struct PartitionView<'a> {
-    /// Resolves the terms of the replicas' logs.
+    /// Resolves the stints of the replicas' logs.
     pub history: &'a History,
     /// All replicas, indexed by slot.
     pub replicas: SmallVec<[ReplicaView; 4]>,
@@ -39,19 +39,19 @@ pub struct PartitionView<'a> {
 
 impl PartitionView<'_> {
     /// Whether a replica's log has the record.
-    pub fn has(&self, slot: ReplicaSlot, (term, offset): RecordId) -> bool {
+    pub fn has(&self, slot: ReplicaSlot, (stint, offset): RecordId) -> bool {
         let replica = &self.replicas[slot];
         self.history
-            .contains(replica.term, replica.log.log_end_offset, term, offset)
+            .contains(replica.stint, replica.log.log_end_offset, stint, offset)
     }
 
-    /// Returns the last term and the high watermark of each serving leader. Consumers can read the records below
+    /// Returns the last stint and the high watermark of each serving leader. Consumers can read the records below
     /// that offset now. There can be several leaders, because a replaced one may not know that yet.
-    pub fn readable(&self) -> impl Iterator<Item = (TermId, Offset)> {
+    pub fn readable(&self) -> impl Iterator<Item = (StintId, Offset)> {
         self.replicas
             .iter()
             .filter(|replica| replica.is_serving && replica.leads_in.is_some())
-            .map(|replica| (replica.term, replica.log.high_watermark))
+            .map(|replica| (replica.stint, replica.log.high_watermark))
     }
 
     /// Whether no replica has a record, or the leader of the latest epoch serves without it.
@@ -78,7 +78,9 @@ impl PartitionView<'_> {
     pub fn logs_diverge(&self) -> bool {
         self.any_pair(|one, other| {
             let end = one.log.high_watermark.min(other.log.high_watermark);
-            self.history.difference(one.term, other.term, end).is_some()
+            self.history
+                .difference(one.stint, other.stint, end)
+                .is_some()
         })
     }
 

@@ -37,7 +37,7 @@ impl Append<'_> {
         }
 
         if let Some(stored) = self.stored {
-            checked.record(Property::WholeBatch, self.is_whole());
+            checked.record(Property::WholeBatchOrNothing, self.is_whole());
             checked.record(Property::RecordTime, self.has_right_record_times());
             checked.record(Property::BatchTime, self.has_right_batch_time(stored));
         } else {
@@ -166,8 +166,11 @@ mod tests {
         };
 
         assert_eq!(violated(Some(&right), &log), []);
-        assert_eq!(violated(Some(&right), &log[..1]), [WholeBatch]);
-        assert_eq!(violated(Some(&right), &[log[1], log[0]]), [WholeBatch]);
+        assert_eq!(violated(Some(&right), &log[..1]), [WholeBatchOrNothing]);
+        assert_eq!(
+            violated(Some(&right), &[log[1], log[0]]),
+            [WholeBatchOrNothing]
+        );
         assert_eq!(violated(None, &[]), [ValidIsAccepted]);
         assert_eq!(violated(None, &log), [ValidIsAccepted, RejectedLeavesLog]);
 

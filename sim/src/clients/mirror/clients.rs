@@ -1,7 +1,7 @@
 //! The consumer and the producer of a mirror's task.
 
 use crate::clients::ClientContext;
-use crate::clients::producer::Producer;
+use crate::clients::producer::ProducerApplication;
 use crate::event::Stream;
 use crate::timestamps::MirrorTimestamps;
 use isrlab_protocol::node::Consumer;
@@ -11,7 +11,7 @@ pub(crate) struct MirrorClients<'a> {
     /// Reads the source partitions.
     pub consumer: &'a mut Consumer,
     /// Writes the copies to the target partitions.
-    pub producer: &'a mut Producer,
+    pub producer: &'a mut ProducerApplication,
     pub cx: ClientContext<'a>,
 }
 

@@ -30,9 +30,9 @@ use crate::event::reader::{MirrorSample, ReaderPartition};
 use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::spec::{ClusterSpec, Effect, MirrorSpec, MirrorStop, Node};
+use crate::spec::{ClusterSpec, FaultEffect, MirrorSpec, MirrorStop, Node};
 use isrlab_protocol::controller::BrokerIndex;
-use isrlab_protocol::mirror::{MirrorFormula, Reading};
+use isrlab_protocol::mirror::{MirrorFormula, OffsetReading};
 use isrlab_protocol::node::PollResult;
 use isrlab_protocol::{Offset, ProduceError};
 
@@ -41,7 +41,7 @@ const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 
 /// A pending step of a task.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Step {
+enum MirrorStep {
     /// A step of the task with this generation. It is ignored if that task has stopped.
     Task(u32, TaskStep),
     /// The rule `end-offsets` requests the end offsets of the task's partitions, and again at this time.
@@ -49,7 +49,7 @@ enum Step {
     /// The request for end offsets reaches the source.
     EndOffsetsRead,
     /// The response reaches the task, with one end offset for each partition.
-    EndOffsetsReturned(Vec<Reading>),
+    EndOffsetsReturned(Vec<OffsetReading>),
     /// The source topics are deleted and recreated.
     Recreate,
 }
@@ -66,18 +66,18 @@ enum TaskStep {
     StopTimeout,
 }
 
-impl Step {
+impl MirrorStep {
     /// Returns the name of the step in traces.
     fn name(&self) -> &'static str {
         match self {
-            Step::Task(_, TaskStep::Poll) => "poll",
-            Step::Task(_, TaskStep::Flush) => "offset-flush",
-            Step::Task(_, TaskStep::FlushTimeout) => "offset-flush-timeout",
-            Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
-            Step::EndOffsetsRequested(_) => "end-offset-asked",
-            Step::EndOffsetsRead => "end-offset-read",
-            Step::EndOffsetsReturned(_) => "end-offset-returns",
-            Step::Recreate => "source-recreated",
+            MirrorStep::Task(_, TaskStep::Poll) => "poll",
+            MirrorStep::Task(_, TaskStep::Flush) => "offset-flush",
+            MirrorStep::Task(_, TaskStep::FlushTimeout) => "offset-flush-timeout",
+            MirrorStep::Task(_, TaskStep::StopTimeout) => "stop-timeout",
+            MirrorStep::EndOffsetsRequested(_) => "end-offset-asked",
+            MirrorStep::EndOffsetsRead => "end-offset-read",
+            MirrorStep::EndOffsetsReturned(_) => "end-offset-returns",
+            MirrorStep::Recreate => "source-recreated",
         }
     }
 }
@@ -113,7 +113,7 @@ pub(crate) struct MirrorTask {
     end_offsets_retry_at: SimTime,
     /// The task's consumer, as faults name it.
     client: Node,
-    timers: TimerQueue<Step>,
+    timers: TimerQueue<MirrorStep>,
     phase: Phase,
     /// The number of times that the task has stopped.
     generation: u32,
@@ -162,7 +162,7 @@ impl MirrorTask {
         let client = cluster.consumers[spec.consumer as usize].client;
         let cycle = normal_cycle(&spec, cluster, network);
         let may_restart = cluster.faults.iter().any(
-            |fault| matches!(fault.effect, Effect::Mirror { mirror: index, .. } if index == mirror),
+            |fault| matches!(fault.effect, FaultEffect::Mirror { mirror: index, .. } if index == mirror),
         );
 
         (0..spec.tasks).map(move |number| {
@@ -205,9 +205,9 @@ impl MirrorTask {
             let phases = cluster.timer_phases;
             let next_request = phases.first(streams, &actor, "end offsets", spec.sample_interval);
             task.timers
-                .add(SimTime::ZERO, Step::EndOffsetsRequested(next_request));
+                .add(SimTime::ZERO, MirrorStep::EndOffsetsRequested(next_request));
             if let Some(at) = spec.source_recreated {
-                task.timers.add(at, Step::Recreate);
+                task.timers.add(at, MirrorStep::Recreate);
             }
             task
         })
@@ -221,7 +221,7 @@ impl MirrorTask {
     }
 
     fn set_timer(&mut self, at: SimTime, step: TaskStep) {
-        self.timers.add(at, Step::Task(self.generation, step));
+        self.timers.add(at, MirrorStep::Task(self.generation, step));
     }
 
     /// Connect first flushes one whole interval after a task starts (`SourceTaskOffsetCommitter.schedule`).
@@ -254,10 +254,10 @@ impl MirrorTask {
     }
 
     /// Whether a step belongs to an earlier generation, or to a flush that has already ended.
-    fn is_obsolete(&self, step: &Step, now: SimTime) -> bool {
+    fn is_obsolete(&self, step: &MirrorStep, now: SimTime) -> bool {
         match *step {
-            Step::Task(generation, _) if generation != self.generation => true,
-            Step::Task(_, TaskStep::FlushTimeout) => self.flush_deadline != Some(now),
+            MirrorStep::Task(generation, _) if generation != self.generation => true,
+            MirrorStep::Task(_, TaskStep::FlushTimeout) => self.flush_deadline != Some(now),
             _ => false,
         }
     }
@@ -280,29 +280,29 @@ impl MirrorTask {
         clients.cx.trace(event);
 
         match step {
-            Step::Task(_, TaskStep::Poll) if !self.is_in_poll_loop() => {}
-            Step::Task(_, TaskStep::Poll) => self.poll(clients),
-            Step::Task(_, TaskStep::Flush) => self.begin_flush(clients),
-            Step::Task(_, TaskStep::FlushTimeout) => self.end_flush(now),
-            Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
-            Step::EndOffsetsRequested(next) => {
+            MirrorStep::Task(_, TaskStep::Poll) if !self.is_in_poll_loop() => {}
+            MirrorStep::Task(_, TaskStep::Poll) => self.poll(clients),
+            MirrorStep::Task(_, TaskStep::Flush) => self.begin_flush(clients),
+            MirrorStep::Task(_, TaskStep::FlushTimeout) => self.end_flush(now),
+            MirrorStep::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
+            MirrorStep::EndOffsetsRequested(next) => {
                 let arrives = now + self.spec.source_latency;
-                self.timers.add(arrives, Step::EndOffsetsRead);
+                self.timers.add(arrives, MirrorStep::EndOffsetsRead);
                 self.timers.add(
                     next,
-                    Step::EndOffsetsRequested(next + self.spec.sample_interval),
+                    MirrorStep::EndOffsetsRequested(next + self.spec.sample_interval),
                 );
             }
             // The task computes `end-offsets`, so the request is dropped while the task is down.
-            Step::EndOffsetsRead | Step::EndOffsetsReturned(_)
+            MirrorStep::EndOffsetsRead | MirrorStep::EndOffsetsReturned(_)
                 if self.state() != TaskState::Running => {}
-            Step::EndOffsetsRead => self.read_end_offsets(clients),
-            Step::EndOffsetsReturned(ends) => {
+            MirrorStep::EndOffsetsRead => self.read_end_offsets(clients),
+            MirrorStep::EndOffsetsReturned(ends) => {
                 for (partition, end) in self.partitions.iter_mut().zip(ends) {
                     partition.on_sampled(end, MirrorFormula::EndOffsets, clients);
                 }
             }
-            Step::Recreate => {
+            MirrorStep::Recreate => {
                 for partition in &mut self.partitions {
                     partition.recreate(clients);
                 }
@@ -314,7 +314,7 @@ impl MirrorTask {
     /// `KafkaConsumer.endOffsets` waits for all of them.
     fn read_end_offsets(&mut self, clients: &MirrorClients<'_>) {
         let now = clients.cx.now;
-        let ends: Option<Vec<Reading>> = self
+        let ends: Option<Vec<OffsetReading>> = self
             .partitions
             .iter()
             .map(|partition| partition.read_end(Some(&self.client), clients))
@@ -322,11 +322,12 @@ impl MirrorTask {
 
         if let Some(ends) = ends {
             let arrives = now + self.spec.source_latency;
-            self.timers.add(arrives, Step::EndOffsetsReturned(ends));
+            self.timers
+                .add(arrives, MirrorStep::EndOffsetsReturned(ends));
         } else if now >= self.end_offsets_retry_at {
             self.end_offsets_retry_at = now + RETRY_BACKOFF;
             self.timers
-                .add(self.end_offsets_retry_at, Step::EndOffsetsRead);
+                .add(self.end_offsets_retry_at, MirrorStep::EndOffsetsRead);
         }
     }
 

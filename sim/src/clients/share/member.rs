@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use super::{ClientContext, WRITE_LATENCIES_PER_CYCLE};
-use crate::engine::{SimDuration, SimTime, Stream};
+use crate::engine::{RandomStream, SimDuration, SimTime};
 use crate::event::Event;
 use crate::hardware::network::Peer;
 use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
@@ -199,7 +199,11 @@ impl Member {
 
     /// Opens the sessions of a member that has run since before time 0. Their age is unknown, and
     /// only matters modulo the number of partitions.
-    pub(super) fn resume_sessions(&mut self, random: &mut Stream, cx: &mut ClientContext<'_>) {
+    pub(super) fn resume_sessions(
+        &mut self,
+        random: &mut RandomStream,
+        cx: &mut ClientContext<'_>,
+    ) {
         for partition in self.assigned.clone() {
             if let Some(broker) = self.leader(partition, cx) {
                 let epoch = random.below(RESUMED_EPOCH_LIMIT) as usize;
@@ -346,7 +350,7 @@ impl Member {
             let offset_at_limit = next.first + max_records - count - 1;
             if count < max_records && offset_at_limit <= next.last {
                 let end = log
-                    .batch(next.term, offset_at_limit, next.high_watermark)
+                    .batch(next.stint, offset_at_limit, next.high_watermark)
                     .end;
                 limit_batch = Some((next.partition, end));
             }
@@ -368,7 +372,7 @@ impl Member {
             let taken = last + 1 - next.first;
             // An entry can span several batches. Only its first one is measured.
             if taken > largest_batch {
-                let end = log.batch(next.term, next.first, next.high_watermark).end;
+                let end = log.batch(next.stint, next.first, next.high_watermark).end;
                 largest_batch = largest_batch.max(end.min(last + 1) - next.first);
             }
             count += taken;

@@ -19,7 +19,7 @@ use self::member::Member;
 use self::partition::Partition;
 use self::requests::Waiting;
 use super::ClientContext;
-use crate::engine::{SimDuration, SimTime, Stream, Streams};
+use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
 use crate::event::reader::{ReaderPartition, ShareView};
 use crate::hardware::scheduled::{NodeId, ShareEvent};
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
@@ -175,7 +175,7 @@ impl ShareGroup {
 fn assign(
     spec: &ShareGroupSpec,
     mut partitions: Vec<PartitionIndex>,
-    random: &mut Stream,
+    random: &mut RandomStream,
 ) -> Vec<Vec<PartitionIndex>> {
     let members = spec.members as usize;
     let count = partitions.len();
@@ -213,7 +213,7 @@ fn assign(
 }
 
 /// Puts the items into a uniformly random order (Fisher-Yates).
-fn shuffle<T>(items: &mut [T], random: &mut Stream) {
+fn shuffle<T>(items: &mut [T], random: &mut RandomStream) {
     for last in 1..items.len() {
         items.swap(last, random.below(last as u64 + 1) as usize);
     }

@@ -7,7 +7,7 @@
 //! trip of 10 ms, the last byte of a 300 kB message leaves after 20 ms, and is acknowledged after 30 ms.
 
 use crate::engine::sampler::Sampler;
-use crate::engine::{Distribution, SimDuration, SimTime, Stream};
+use crate::engine::{Distribution, RandomStream, SimDuration, SimTime};
 use crate::event::{Meter, Resource, ResourceUsage};
 use crate::spec::Node;
 
@@ -192,7 +192,7 @@ pub(super) struct RandomDelay {
     /// The name of the fault.
     pub fault: String,
     pub kind: RandomDelayKind,
-    pub stream: Stream,
+    pub stream: RandomStream,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -242,7 +242,7 @@ impl MirrorRecord {
 
         let excuse = |property| self.excuses.of(property, formula, has_setback);
         if let Some(rise) = rise {
-            reports.check_rise(rise, excuse(LagMonotone), round);
+            reports.check_rise(rise, excuse(Monotone), round);
         }
 
         let promises_all = reports.promises_all();
@@ -251,18 +251,18 @@ impl MirrorRecord {
         let sees_end = formula != MirrorFormula::LastPolled;
         if sees_end && let Some(lag) = lag {
             let is_understated = self.backlog.is_understated(LagReport { lag, end });
-            check(LagNeverUnderstated, !is_understated);
+            check(NeverUnderstated, !is_understated);
         }
 
         if !promises_all {
             return;
         }
         if let Some(lag) = lag {
-            check(LagNeverNegative, lag >= 0);
-            check(LagNeverOverstated, lag <= backlog);
+            check(NeverNegative, lag >= 0);
+            check(NeverOverstated, lag <= backlog);
         }
         if is_drained {
-            check(LagReachesZero, lag == Some(0));
+            check(ReachesZero, lag == Some(0));
         }
     }
 

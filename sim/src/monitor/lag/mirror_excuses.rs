@@ -43,10 +43,10 @@ impl Excuses {
         let deleted = self.has_skipped.then_some(Excuse::DeletedRecords);
 
         match property {
-            LagNeverUnderstated => wrong_lro,
-            LagMonotone => wrong_lro.or(restart).or(short_poll),
+            NeverUnderstated => wrong_lro,
+            Monotone => wrong_lro.or(restart).or(short_poll),
             // An offset without a record still counts. That only makes the lag too high.
-            LagNeverOverstated | LagReachesZero => wrong_lro.or(gaps).or(deleted),
+            NeverOverstated | ReachesZero => wrong_lro.or(gaps).or(deleted),
             _ => None,
         }
     }

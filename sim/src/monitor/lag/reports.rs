@@ -149,14 +149,8 @@ impl Reports {
         round: &mut Round<'_, '_>,
     ) {
         let size = Some(rise.max.unsigned_abs());
-        self.judge(Property::LagMonotone, rise.count == 0, size, excuse, round);
-        self.judge(
-            Property::LagRiseIsReal,
-            rise.alone == 0,
-            size,
-            excuse,
-            round,
-        );
+        self.judge(Property::Monotone, rise.count == 0, size, excuse, round);
+        self.judge(Property::RiseIsReal, rise.alone == 0, size, excuse, round);
     }
 
     /// Records a check by the rules at the top of this file. `size` is the error in records if it fails.

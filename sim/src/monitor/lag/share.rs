@@ -260,7 +260,7 @@ impl ShareRecord {
         self.deliveries.take_back(handback, changed);
         let limit = self.settings.delivery_count_limit;
         if let Some(holds) = self.deliveries.may_archive(changed, limit) {
-            judge.record(ArchivedForReason, holds.into());
+            judge.record(ArchivedForAReason, holds.into());
         }
     }
 
@@ -338,7 +338,7 @@ impl ShareRecord {
             }
 
             judge.check(
-                NoRecordSkipped,
+                NoRecordLost,
                 new_start <= finished_end,
                 self.version_excuse().map(Excuse::clause),
             );
@@ -351,7 +351,7 @@ impl ShareRecord {
         if leader.start_offset() < end {
             let tracked_end = end_of(leader, |_| true);
             let excuse = self.version_excuse().map(Excuse::clause);
-            judge.check(NoRecordSkipped, tracked_end >= end, excuse);
+            judge.check(NoRecordLost, tracked_end >= end, excuse);
         }
 
         let mut acquired = leader
@@ -399,9 +399,9 @@ impl ShareRecord {
                     reports.count_drained();
                     // This suspect explains only the missing lag, so it applies to this one check.
                     round.suspect = Cause::Defect(Defect::Kafka20034);
-                    let excuse = version_excuse.or(self.excuses.of(LagReachesZero));
+                    let excuse = version_excuse.or(self.excuses.of(ReachesZero));
                     let holds = false;
-                    reports.check(LagReachesZero, holds, excuse, &mut round);
+                    reports.check(ReachesZero, holds, excuse, &mut round);
                     round.suspect = self.suspect;
                 }
                 continue;
@@ -418,7 +418,7 @@ impl ShareRecord {
             if let Some(rise) = rise {
                 reports.check_rise(
                     rise,
-                    version_excuse.or(self.excuses.of(LagMonotone)),
+                    version_excuse.or(self.excuses.of(Monotone)),
                     &mut round,
                 );
             }
@@ -430,16 +430,16 @@ impl ShareRecord {
                     &mut round,
                 );
             };
-            check(LagNeverNegative, lag >= 0);
+            check(NeverNegative, lag >= 0);
             check(
-                LagNeverUnderstated,
+                NeverUnderstated,
                 !Stored(state).is_understated(LagReport { lag, end }),
             );
             if is_drained {
-                check(LagReachesZero, lag == 0);
+                check(ReachesZero, lag == 0);
             }
             if is_current {
-                check(LagExact, lag == backlog);
+                check(Exact, lag == backlog);
             }
         }
     }

@@ -118,13 +118,13 @@ impl Excuses {
         // The lag is the end offset minus the progress in the summary.
         match property {
             // Even an outdated summary shows no progress beyond the log, unless the end offset is too low.
-            LagNeverNegative => low_end,
+            NeverNegative => low_end,
             // A wrong summary can show more progress than the leader has.
-            LagNeverUnderstated => low_end.or(wrong_summary),
+            NeverUnderstated => low_end.or(wrong_summary),
             // Deleted records leave the backlog, but the lag still counts them. That only makes it too high.
-            LagExact | LagReachesZero => low_end.or(wrong_summary).or(deleted),
+            Exact | ReachesZero => low_end.or(wrong_summary).or(deleted),
             // The new records explain any difference between the two end offsets, so only the summaries matter.
-            LagMonotone => {
+            Monotone => {
                 let epochs_between_lags =
                     &self.epochs[self.previous_lag_epoch..=self.summary_epoch];
                 excuse_within(epochs_between_lags)
@@ -210,7 +210,7 @@ mod tests {
             },
             &persisted,
         );
-        let all = [LagNeverNegative, LagNeverUnderstated, LagExact, LagMonotone];
+        let all = [NeverNegative, NeverUnderstated, Exact, Monotone];
         all.into_iter()
             .filter(|&property| excuses.of(property).is_some())
             .collect()
@@ -218,27 +218,27 @@ mod tests {
 
     #[test]
     fn a_reset_excuses_only_comparisons_across_a_rewind() {
-        assert_eq!(excused(0, [Altered(4), SummaryRead]), [LagMonotone]);
+        assert_eq!(excused(0, [Altered(4), SummaryRead]), [Monotone]);
         assert_eq!(
             excused(0, [SummaryRead, Altered(4)]),
-            [LagNeverUnderstated, LagExact]
+            [NeverUnderstated, Exact]
         );
         assert_eq!(excused(0, [Altered(5), SummaryRead, Altered(10)]), []);
     }
 
     #[test]
     fn a_reset_ends_the_excuses_of_the_state_that_it_replaces() {
-        for (cause, property) in [(FAILED_WRITE, LagExact), (Altered(11), LagNeverNegative)] {
+        for (cause, property) in [(FAILED_WRITE, Exact), (Altered(11), NeverNegative)] {
             assert!(excused(0, [cause, SummaryRead]).contains(&property));
         }
         for cause in [FAILED_WRITE, Altered(11)] {
-            assert_eq!(excused(0, [cause, Altered(10), SummaryRead]), [LagMonotone]);
+            assert_eq!(excused(0, [cause, Altered(10), SummaryRead]), [Monotone]);
         }
     }
 
     #[test]
     fn a_deletion_excuses_nothing_once_the_start_offset_has_passed_it() {
-        assert_eq!(excused(6, [SummaryRead]), [LagExact]);
+        assert_eq!(excused(6, [SummaryRead]), [Exact]);
         assert_eq!(excused(5, [SummaryRead]), []);
     }
 }

@@ -3,7 +3,7 @@
 //! A name ends in its unit, such as `_ms` or `_per_s`. A metric without a unit is a count.
 //! Names are for users. Code uses [`MetricId`], and a row declares all of its metric's behaviour.
 //!
-//! A [`Metric`] is one row of the table in `table.rs`. It computes a [`Reading`] from the summary of a run: a value,
+//! A [`Metric`] is one row of the table in `table.rs`. It computes a [`MetricReading`] from the summary of a run: a value,
 //! and how certain that value is. Its [`Premise`] says whether the run had anything to measure.
 
 mod read;
@@ -20,7 +20,7 @@ const NANOS_PER_MILLI: u64 = 1_000_000;
 
 /// The unit of a [`Metric`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Unit {
+pub enum MetricUnit {
     /// A whole number.
     Count,
     /// A count that is shown as a size.
@@ -33,13 +33,13 @@ pub enum Unit {
     PerSecond,
 }
 
-impl Unit {
+impl MetricUnit {
     /// Returns `count`, `ms` or `1/s`.
     pub fn name(self) -> &'static str {
         match self {
-            Unit::Count | Unit::Bytes => "count",
-            Unit::Milliseconds | Unit::Moment => "ms",
-            Unit::PerSecond => "1/s",
+            MetricUnit::Count | MetricUnit::Bytes => "count",
+            MetricUnit::Milliseconds | MetricUnit::Moment => "ms",
+            MetricUnit::PerSecond => "1/s",
         }
     }
 }
@@ -47,14 +47,14 @@ impl Unit {
 /// The value of a metric in one run.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub enum MetricValue {
-    /// A whole number, for [`Unit::Count`] and [`Unit::Bytes`].
+    /// A whole number, for [`MetricUnit::Count`] and [`MetricUnit::Bytes`].
     Count(i64),
-    /// Nanoseconds, for [`Unit::Milliseconds`].
+    /// Nanoseconds, for [`MetricUnit::Milliseconds`].
     Nanos(u64),
-    /// Whole milliseconds, for a metric in [`Unit::Milliseconds`] that can exceed the length of any
+    /// Whole milliseconds, for a metric in [`MetricUnit::Milliseconds`] that can exceed the length of any
     /// run.
     Millis(i64),
-    /// A finite rate, for [`Unit::PerSecond`].
+    /// A finite rate, for [`MetricUnit::PerSecond`].
     PerSecond(f64),
 }
 
@@ -237,7 +237,7 @@ impl Premise {
 
 /// The result of a metric in one run, as expectations compare it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Reading {
+pub enum MetricReading {
     /// Tables and expectations use the same value.
     Exact(MetricValue),
     /// The value so far of a gauge that would rise further in a longer run.
@@ -360,7 +360,7 @@ pub struct Metric {
     /// The name in reports and figures; `None` if they show `name`.
     pub label: Option<&'static str>,
     /// The unit in which its values are written and compared.
-    pub unit: Unit,
+    pub unit: MetricUnit,
     /// How grids and figures combine its values.
     pub over_seeds: OverSeeds,
     /// When its value and its premise are read.
@@ -372,7 +372,7 @@ pub struct Metric {
     /// The condition that a run must meet, or else expectations on the metric are not tested.
     premise: Premise,
     /// Computes the value, with the functions in `read.rs`.
-    read: fn(&RunSummary) -> Option<Reading>,
+    read: fn(&RunSummary) -> Option<MetricReading>,
     /// The description for users, in whole sentences.
     pub doc: &'static str,
 }
@@ -400,15 +400,15 @@ impl Metric {
     }
 
     /// Reads the metric from the summary of a settled run; `None` if the run had nothing to measure.
-    pub fn reading(&self, summary: &RunSummary) -> Option<Reading> {
+    pub fn reading(&self, summary: &RunSummary) -> Option<MetricReading> {
         (self.read)(summary.at(self.read_at))
     }
 
     /// Reads a metric of the end of the load again, after the run has settled. `None` for other
     /// metrics, and for those that the end of the load distorts: rates, and the lags that readers report.
-    pub fn reading_after_load(&self, summary: &RunSummary) -> Option<Reading> {
+    pub fn reading_after_load(&self, summary: &RunSummary) -> Option<MetricReading> {
         let has_settled = summary.end_of_load.is_some();
-        let is_distorted = self.unit == Unit::PerSecond
+        let is_distorted = self.unit == MetricUnit::PerSecond
             || matches!(
                 self.needs,
                 Component::Mirrors | Component::ShareGroups | Component::Formulas
@@ -424,12 +424,14 @@ impl Metric {
     /// Returns the value for tables; `None` if undefined, such as the time of an event that never happened.
     pub fn value(&self, summary: &RunSummary) -> Option<MetricValue> {
         match self.reading(summary)? {
-            Reading::Exact(value)
-            | Reading::Rising(value)
-            | Reading::Observed { value, .. }
-            | Reading::Partial { value, .. } => Some(value),
-            Reading::Unfinished { .. } => None,
-            Reading::Unacknowledged { measured_ns, .. } => measured_ns.map(MetricValue::Nanos),
+            MetricReading::Exact(value)
+            | MetricReading::Rising(value)
+            | MetricReading::Observed { value, .. }
+            | MetricReading::Partial { value, .. } => Some(value),
+            MetricReading::Unfinished { .. } => None,
+            MetricReading::Unacknowledged { measured_ns, .. } => {
+                measured_ns.map(MetricValue::Nanos)
+            }
         }
     }
 
@@ -438,7 +440,7 @@ impl Metric {
         self.needs == Component::Waits
             && matches!(
                 self.reading(summary),
-                Some(Reading::Observed {
+                Some(MetricReading::Observed {
                     has_open_wait: true,
                     ..
                 })
@@ -477,7 +479,7 @@ mod tests {
             assert_eq!(in_ms, metric.unit.name() == "ms", "{}", metric.name);
             assert_eq!(
                 metric.name.ends_with("_per_s"),
-                metric.unit == Unit::PerSecond,
+                metric.unit == MetricUnit::PerSecond,
                 "{}",
                 metric.name
             );
@@ -552,9 +554,9 @@ mod tests {
         for metric in METRICS {
             let value = metric.value(&summary).unwrap();
             let unit = match value {
-                MetricValue::Count(_) => Unit::Count,
-                MetricValue::Nanos(_) | MetricValue::Millis(_) => Unit::Milliseconds,
-                MetricValue::PerSecond(_) => Unit::PerSecond,
+                MetricValue::Count(_) => MetricUnit::Count,
+                MetricValue::Nanos(_) | MetricValue::Millis(_) => MetricUnit::Milliseconds,
+                MetricValue::PerSecond(_) => MetricUnit::PerSecond,
             };
             assert_eq!(unit.name(), metric.unit.name(), "{}", metric.name);
         }

@@ -1,68 +1,72 @@
 //! The functions with which the rows of the table read a summary.
 //!
 //! Most return an `Option<Reading>`, so that a row in `table.rs` needs only one call. `None` means that the run had
-//! nothing to measure. [`Reading`] explains the kinds of result.
+//! nothing to measure. [`MetricReading`] explains the kinds of result.
 
 use std::collections::BTreeSet;
 
-use super::{MetricValue, Reading};
+use super::{MetricReading, MetricValue};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::TaskState;
 use crate::history::{LatencyQuantiles, Recovery, TimeInState, Timelines};
 use crate::summary::{
-    Backlog, DownForGood, LagCounts, LimitKind, OperationSummary, Progress, ReadAt, ReaderSummary,
-    RunSummary,
+    Backlog, BacklogState, DownForGood, LagCounts, LimitKind, OperationSummary, ReadAt,
+    ReaderSummary, RunSummary,
 };
 use isrlab_protocol::TimeMs;
 
 /// Returns an exact count, limited to `i64::MAX`.
-pub(super) fn count(value: u64) -> Option<Reading> {
+pub(super) fn count(value: u64) -> Option<MetricReading> {
     signed(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
-pub(super) fn nanos(value: u64) -> Option<Reading> {
-    Some(Reading::Exact(MetricValue::Nanos(value)))
+pub(super) fn nanos(value: u64) -> Option<MetricReading> {
+    Some(MetricReading::Exact(MetricValue::Nanos(value)))
 }
 
-pub(super) fn millis(value: TimeMs) -> Option<Reading> {
-    Some(Reading::Exact(MetricValue::Millis(value.as_millis())))
+pub(super) fn millis(value: TimeMs) -> Option<MetricReading> {
+    Some(MetricReading::Exact(MetricValue::Millis(value.as_millis())))
 }
 
 /// Returns a value that a longer run would raise further if it `is_rising`.
-fn gauge(value: MetricValue, is_rising: bool) -> Option<Reading> {
+fn gauge(value: MetricValue, is_rising: bool) -> Option<MetricReading> {
     Some(if is_rising {
-        Reading::Rising(value)
+        MetricReading::Rising(value)
     } else {
-        Reading::Exact(value)
+        MetricReading::Exact(value)
     })
 }
 
 /// Reads the time in a state, summed over partitions.
-pub(super) fn summed(time: TimeInState) -> Option<Reading> {
+pub(super) fn summed(time: TimeInState) -> Option<MetricReading> {
     gauge(MetricValue::Nanos(time.sum_ns), time.is_rising)
 }
 
 /// Reads the time in which any partition was in a state.
-pub(super) fn elapsed(time: TimeInState) -> Option<Reading> {
+pub(super) fn elapsed(time: TimeInState) -> Option<MetricReading> {
     gauge(MetricValue::Nanos(time.elapsed_ns), time.is_rising)
 }
 
 /// Reads the longest time without a leader. It counts as rising while a partition is offline.
-pub(super) fn leaderless(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn leaderless(summary: &RunSummary) -> Option<MetricReading> {
     let longest = MetricValue::Nanos(summary.history.leaderless_max.as_nanos());
     gauge(longest, summary.history.health.counts.offline > 0)
 }
 
 /// Reads the largest lag of a follower. It counts as rising if it grew under load, and a replica is still out of sync.
-pub(super) fn follower_lag(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn follower_lag(summary: &RunSummary) -> Option<MetricReading> {
     let is_rising = summary.history.health.time_to_sync.is_none()
         && summary.at(ReadAt::EndOfLoad).is_follower_lag_growing;
     gauge(MetricValue::Count(summary.lag_messages_max), is_rising)
 }
 
-/// Returns a time that can miss some periods. [`Reading::Observed`] explains the arguments.
-fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) -> Option<Reading> {
-    Some(Reading::Observed {
+/// Returns a time that can miss some periods. [`MetricReading::Observed`] explains the arguments.
+fn observed(
+    value: SimDuration,
+    with_missed: SimDuration,
+    ignored: SimDuration,
+) -> Option<MetricReading> {
+    Some(MetricReading::Observed {
         value: MetricValue::Nanos(value.as_nanos()),
         with_missed: MetricValue::Nanos(value.max(with_missed).as_nanos()),
         ignored_ns: ignored.as_nanos(),
@@ -71,7 +75,7 @@ fn observed(value: SimDuration, with_missed: SimDuration, ignored: SimDuration) 
 }
 
 /// Returns a time that counts only periods above a threshold. `longest_ns` is the longest period, counted or not.
-pub(super) fn above_threshold(value_ns: u64, longest_ns: u64) -> Option<Reading> {
+pub(super) fn above_threshold(value_ns: u64, longest_ns: u64) -> Option<MetricReading> {
     let value = SimDuration::from_nanos(value_ns);
     observed(value, value, SimDuration::from_nanos(longest_ns))
 }
@@ -80,7 +84,7 @@ pub(super) fn above_threshold(value_ns: u64, longest_ns: u64) -> Option<Reading>
 pub(super) fn outages(
     summary: &RunSummary,
     measure: fn(&Timelines) -> SimDuration,
-) -> Option<Reading> {
+) -> Option<MetricReading> {
     let outages = &summary.history.outages;
     let reading = observed(
         measure(&outages.observed),
@@ -91,15 +95,18 @@ pub(super) fn outages(
 }
 
 /// Marks a `reading` of the waits of records if one of those never ended.
-fn with_open_waits(mut reading: Option<Reading>, summary: &RunSummary) -> Option<Reading> {
-    if let Some(Reading::Observed { has_open_wait, .. }) = &mut reading {
+fn with_open_waits(
+    mut reading: Option<MetricReading>,
+    summary: &RunSummary,
+) -> Option<MetricReading> {
+    if let Some(MetricReading::Observed { has_open_wait, .. }) = &mut reading {
         *has_open_wait = !summary.history.open_outages.is_empty();
     }
     reading
 }
 
 /// Reads the longest wait of a record. It could have been as long as an outage that the load missed.
-pub(super) fn longest_wait(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn longest_wait(summary: &RunSummary) -> Option<MetricReading> {
     let outages = &summary.history.outages;
     let reading = observed(outages.wait_max, longest_missed(summary), SimDuration::ZERO);
     with_open_waits(reading, summary)
@@ -112,9 +119,9 @@ fn longest_missed(summary: &RunSummary) -> SimDuration {
 }
 
 /// Returns a count that could be any higher if the load `has_missed` a period.
-fn count_with_missed(value: u64, has_missed: bool) -> Option<Reading> {
+fn count_with_missed(value: u64, has_missed: bool) -> Option<MetricReading> {
     let value = i64::try_from(value).unwrap_or(i64::MAX);
-    Some(Reading::Observed {
+    Some(MetricReading::Observed {
         value: MetricValue::Count(value),
         with_missed: MetricValue::Count(if has_missed { i64::MAX } else { value }),
         ignored_ns: 0,
@@ -123,25 +130,25 @@ fn count_with_missed(value: u64, has_missed: bool) -> Option<Reading> {
 }
 
 /// Reads a number of failed records or requests.
-pub(super) fn failures(value: u64, summary: &RunSummary) -> Option<Reading> {
+pub(super) fn failures(value: u64, summary: &RunSummary) -> Option<MetricReading> {
     count_with_missed(value, summary.history.outages.has_missed_failures)
 }
 
 /// Reads the number of late records.
-pub(super) fn late_records(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn late_records(summary: &RunSummary) -> Option<MetricReading> {
     let has_missed = !longest_missed(summary).is_zero();
     count_with_missed(summary.history.records.delayed, has_missed)
 }
 
 /// Reads the longest time for which a consumer was behind. It counts as rising while one is.
-pub(super) fn consumer_behind(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn consumer_behind(summary: &RunSummary) -> Option<MetricReading> {
     let consumers = &summary.consumers;
     let longest = MetricValue::Nanos(consumers.behind_max_ns);
     gauge(longest, consumers.is_behind)
 }
 
 /// Reads the longest gap of a consumer. It could have been as long as a period that the load missed.
-pub(super) fn consumer_gap(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn consumer_gap(summary: &RunSummary) -> Option<MetricReading> {
     let consumers = &summary.consumers;
     observed(
         SimDuration::from_nanos(consumers.gap_max_ns),
@@ -150,8 +157,8 @@ pub(super) fn consumer_gap(summary: &RunSummary) -> Option<Reading> {
     )
 }
 
-pub(super) fn has_failed(progress: Progress) -> bool {
-    matches!(progress, Progress::Down(TaskState::Failed(_)))
+pub(super) fn has_failed(progress: BacklogState) -> bool {
+    matches!(progress, BacklogState::Down(TaskState::Failed(_)))
 }
 
 /// Returns the backlog of each partition of the readers.
@@ -164,7 +171,7 @@ pub(super) fn partitions<'a>(
 }
 
 /// Counts the tasks of a mirror that have a partition whose progress `is_counted`.
-pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(Progress) -> bool) -> u64 {
+pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(BacklogState) -> bool) -> u64 {
     let counted = mirror
         .partitions
         .iter()
@@ -175,9 +182,9 @@ pub(super) fn tasks(mirror: &ReaderSummary, is_counted: fn(Progress) -> bool) ->
         .len() as u64
 }
 
-pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<Reading> {
+pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<MetricReading> {
     // The sum of no floats is −0. Adding 0 removes the sign.
-    Some(Reading::Exact(MetricValue::PerSecond(
+    Some(MetricReading::Exact(MetricValue::PerSecond(
         rates.sum::<f64>() + 0.0,
     )))
 }
@@ -185,10 +192,10 @@ pub(super) fn total_rate(rates: impl Iterator<Item = f64>) -> Option<Reading> {
 /// Reads the time since which all readers have kept up; `None` if one is behind.
 pub(super) fn caught_up_at<'a>(
     readers: impl Iterator<Item = &'a ReaderSummary>,
-) -> Option<Reading> {
+) -> Option<MetricReading> {
     let mut latest = SimTime::ZERO;
     for reader in readers {
-        let Progress::KeepsUp(since) = reader.backlog.progress() else {
+        let BacklogState::KeepsUp(since) = reader.backlog.progress() else {
             return None;
         };
         latest = latest.max(since.unwrap_or_default());
@@ -197,12 +204,12 @@ pub(super) fn caught_up_at<'a>(
 }
 
 /// Returns an exact count that can be negative.
-pub(super) fn signed(value: i64) -> Option<Reading> {
-    Some(Reading::Exact(MetricValue::Count(value)))
+pub(super) fn signed(value: i64) -> Option<MetricReading> {
+    Some(MetricReading::Exact(MetricValue::Count(value)))
 }
 
 /// Reads the longest time for which one bottleneck of this kind was the limit.
-pub(super) fn longest_bottleneck(summary: &RunSummary, kind: LimitKind) -> Option<Reading> {
+pub(super) fn longest_bottleneck(summary: &RunSummary, kind: LimitKind) -> Option<MetricReading> {
     // The list has the longest first.
     let bottlenecks = summary.bottlenecks();
     let longest = bottlenecks
@@ -219,24 +226,24 @@ pub(super) fn longest_bottleneck(summary: &RunSummary, kind: LimitKind) -> Optio
 }
 
 /// Reads the peak utilisation of any resource, in percent.
-pub(super) fn peak_percent(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn peak_percent(summary: &RunSummary) -> Option<MetricReading> {
     let peaks = summary.resources.iter().map(|usage| usage.peak);
     count((peaks.fold(0.0, f64::max) * 100.0).round() as u64)
 }
 
 /// Divides `value` by the length of the run; `None` if that is 0.
-pub(super) fn per_second(value: u64, summary: &RunSummary) -> Option<Reading> {
+pub(super) fn per_second(value: u64, summary: &RunSummary) -> Option<MetricReading> {
     if summary.duration_ns == 0 {
         return None;
     }
     let duration_s = summary.duration_ns as f64 / 1e9;
-    Some(Reading::Exact(MetricValue::PerSecond(
+    Some(MetricReading::Exact(MetricValue::PerSecond(
         value as f64 / duration_s,
     )))
 }
 
 /// Reads the last reported lag; `None` if it was unknown, or omits a partition with a backlog.
-pub(super) fn last_lag(counts: LagCounts) -> Option<Reading> {
+pub(super) fn last_lag(counts: LagCounts) -> Option<MetricReading> {
     if counts.is_partial {
         return None;
     }
@@ -244,19 +251,19 @@ pub(super) fn last_lag(counts: LagCounts) -> Option<Reading> {
 }
 
 /// Reads the highest reported lag. It is only a lower bound if an unreported backlog would raise it.
-pub(super) fn highest_lag(counts: LagCounts) -> Option<Reading> {
+pub(super) fn highest_lag(counts: LagCounts) -> Option<MetricReading> {
     let max = counts.max?;
     if counts.max_with_unreported <= max {
         return signed(max);
     }
-    Some(Reading::Partial {
+    Some(MetricReading::Partial {
         value: MetricValue::Count(max),
         with_unreported: MetricValue::Count(counts.max_with_unreported),
     })
 }
 
 /// Reads the most records that one of the backlogs ever had.
-pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<Reading> {
+pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<MetricReading> {
     signed(
         backlogs
             .map(|backlog| backlog.records_max)
@@ -270,27 +277,30 @@ fn end(summary: &RunSummary) -> SimTime {
 }
 
 /// Returns the time from `since` until an event that did not happen. The end of the run gives its lower bound.
-pub(super) fn unfinished_since(summary: &RunSummary, since: SimTime) -> Option<Reading> {
+pub(super) fn unfinished_since(summary: &RunSummary, since: SimTime) -> Option<MetricReading> {
     unfinished((end(summary) - since).as_nanos())
 }
 
-pub(super) fn unfinished(so_far_ns: u64) -> Option<Reading> {
-    Some(Reading::Unfinished {
+pub(super) fn unfinished(so_far_ns: u64) -> Option<MetricReading> {
+    Some(MetricReading::Unfinished {
         so_far_ns,
         missing_broker: None,
     })
 }
 
 /// Returns the time so far of a recovery. It cannot end if it needs a `missing` broker.
-fn unfinished_recovery(so_far: SimDuration, missing: Option<&DownForGood>) -> Option<Reading> {
-    Some(Reading::Unfinished {
+fn unfinished_recovery(
+    so_far: SimDuration,
+    missing: Option<&DownForGood>,
+) -> Option<MetricReading> {
+    Some(MetricReading::Unfinished {
         so_far_ns: so_far.as_nanos(),
         missing_broker: missing.map(|broker| broker.id),
     })
 }
 
 /// Reads the time until all replicas were in sync, or a lower bound if one still is not.
-pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn time_to_sync(summary: &RunSummary) -> Option<MetricReading> {
     let health = &summary.history.health;
     match health.time_to_sync {
         Some(time) => nanos(time.as_nanos()),
@@ -306,14 +316,14 @@ pub(super) fn time_to_sync(summary: &RunSummary) -> Option<Reading> {
 }
 
 /// Reads the longest period in which a replica was out of sync. It counts as rising while one is.
-pub(super) fn longest_out_of_sync(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn longest_out_of_sync(summary: &RunSummary) -> Option<MetricReading> {
     let health = &summary.history.health;
     let longest = MetricValue::Nanos(health.out_of_sync_max.as_nanos());
     gauge(longest, health.time_to_sync.is_none())
 }
 
 /// Reads the longest recovery, or a lower bound if the cluster has not recovered; `None` without a fault.
-pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<MetricReading> {
     let history = &summary.history;
     if let Some(time) = history.recovery_time {
         return nanos(time.as_nanos());
@@ -328,7 +338,7 @@ pub(super) fn recovery_after_faults(summary: &RunSummary) -> Option<Reading> {
 }
 
 /// Reads the length of the longest operation or reassignment, or a lower bound if one has not finished.
-pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
+pub(super) fn longest_operation(summary: &RunSummary) -> Option<MetricReading> {
     let operations = summary.operations.iter();
     let lengths = operations.clone().filter_map(OperationSummary::duration);
     // A reassignment that copies nothing can complete immediately, so the history has no period for it.
@@ -353,14 +363,14 @@ pub(super) fn longest_operation(summary: &RunSummary) -> Option<Reading> {
 pub(super) fn latency(
     summary: &RunSummary,
     quantile: fn(&LatencyQuantiles) -> u64,
-) -> Option<Reading> {
+) -> Option<MetricReading> {
     let missed = longest_missed(summary);
     let history = &summary.history;
     let measured_ns = (history.latency.count > 0).then(|| quantile(&history.latency));
     let exceeds_measured = |worst_ns: u64| measured_ns.is_none_or(|measured| worst_ns > measured);
 
     match history.latency_at_worst.as_ref().map(quantile) {
-        Some(worst_ns) if exceeds_measured(worst_ns) => Some(Reading::Unacknowledged {
+        Some(worst_ns) if exceeds_measured(worst_ns) => Some(MetricReading::Unacknowledged {
             measured_ns,
             // `u64::MAX` stands for a record that waits forever.
             counted_ns: (worst_ns < u64::MAX).then_some(worst_ns),

@@ -7,7 +7,7 @@
 //! | `id` | `IsrShrinks` | the variant of [`MetricId`] |
 //! | `name` | `"isr_shrinks"` | the name in scenarios and in `summary.csv` |
 //! | `label` | `Some("ISR removals")` | the name in reports |
-//! | `unit` | `Count` | the [`Unit`] |
+//! | `unit` | `Count` | the [`MetricUnit`] |
 //! | `over_seeds` | `Mean` | how the values of several seeds are combined |
 //! | `read_at` | `EndOfLoad` | whether it is read when the load stops, or after the run has settled |
 //! | `needs` | `Controller` | the [`Component`] of the cluster that it is about |
@@ -17,11 +17,11 @@
 //! | `doc` | a string | the description for users |
 
 use super::read::*;
-use super::{Component, Metric, OnRealBrokers, OverSeeds, Premise, Unit};
+use super::{Component, Metric, MetricUnit, OnRealBrokers, OverSeeds, Premise};
 use crate::engine::SimTime;
 use crate::history::Timelines;
 use crate::summary::LimitKind::{Disk, Network, SocketBuffer};
-use crate::summary::{Progress, ReadAt, ReaderSummary};
+use crate::summary::{BacklogState, ReadAt, ReaderSummary};
 use isrlab_protocol::ProduceError;
 
 /// Defines [`MetricId`] and [`METRICS`] from the same rows, so that both have the same order.
@@ -39,7 +39,7 @@ macro_rules! metrics {
             id: MetricId::$id,
             name: $name,
             label: $label,
-            unit: Unit::$unit,
+            unit: MetricUnit::$unit,
             over_seeds: OverSeeds::$over_seeds,
             read_at: ReadAt::$read_at,
             needs: Component::$needs,
@@ -423,7 +423,7 @@ metrics! {
         |run| count(run.lag.mirrors().map(|mirror| tasks(mirror, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end.";
     MirrorTasksBehind, "mirror_tasks_behind", None, Count, Mean, EndOfLoad, Mirrors, Unobserved, MIRROR_LOADED,
-        |run| count(run.lag.mirrors().map(|mirror| tasks(mirror, Progress::is_behind)).sum()),
+        |run| count(run.lag.mirrors().map(|mirror| tasks(mirror, BacklogState::is_behind)).sum()),
         "Tasks of mirrors that are behind at the end, or have failed.";
     ShareGroupsBehind, "share_groups_behind", None, Count, Mean, EndOfLoad, ShareGroups, Unobserved, GROUP_LOADED,
         |run| count(run.lag.share_groups().filter(|group| group.backlog.progress().is_behind()).count() as u64),

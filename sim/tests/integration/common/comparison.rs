@@ -17,7 +17,7 @@ use crate::common::vectors;
 const KAFKA_VERSION: &str = "4.4.0";
 const SEPARATOR: &str = "; ";
 
-pub(crate) struct Finding {
+pub(crate) struct VectorFinding {
     /// The operation and the fields that differ, without their values. Shrinking keeps the kind.
     pub(crate) kind: String,
     /// The step, and the values on both sides.
@@ -28,29 +28,29 @@ pub(crate) struct Finding {
 
 /// The result of replaying one sequence in isrlab.
 #[derive(Default)]
-pub(crate) struct Replay {
+pub(crate) struct ReplayResult {
     /// The steps that were compared. A replay ends early if the two states no longer match.
     pub(crate) steps: usize,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<VectorFinding>,
 }
 
 #[derive(Default)]
-pub(crate) struct Comparison {
+pub(crate) struct VectorComparison {
     pub(crate) sequences: usize,
     pub(crate) steps: usize,
-    pub(crate) kinds: BTreeMap<(Option<&'static str>, String), Kind>,
+    pub(crate) kinds: BTreeMap<(Option<&'static str>, String), FindingGroup>,
 }
 
 /// All findings of one kind, and the example with the shortest script.
-pub(crate) struct Kind {
+pub(crate) struct FindingGroup {
     pub(crate) count: usize,
     script: String,
     detail: String,
 }
 
-impl Comparison {
+impl VectorComparison {
     /// Replays each sequence of a folder. This needs no Java.
-    pub(crate) fn of_folder(folder: &Path, replay: impl Fn(&Value) -> Replay) -> Self {
+    pub(crate) fn of_folder(folder: &Path, replay: impl Fn(&Value) -> ReplayResult) -> Self {
         let mut comparison = Self::default();
         vectors::for_each(folder, |_, sequence: Value| {
             comparison.add(&sequence, replay(&sequence));
@@ -58,7 +58,7 @@ impl Comparison {
         comparison
     }
 
-    pub(crate) fn add(&mut self, sequence: &Value, replay: Replay) {
+    pub(crate) fn add(&mut self, sequence: &Value, replay: ReplayResult) {
         self.sequences += 1;
         self.steps += replay.steps;
 
@@ -67,7 +67,7 @@ impl Comparison {
         let script = script.expect("a sequence has a script or a name");
         for finding in replay.findings {
             let key = (finding.listed, finding.kind);
-            let kind = self.kinds.entry(key).or_insert_with(|| Kind {
+            let kind = self.kinds.entry(key).or_insert_with(|| FindingGroup {
                 count: 0,
                 script: script.to_owned(),
                 detail: finding.detail.clone(),
@@ -82,7 +82,7 @@ impl Comparison {
 
     /// Shrinks the example of each kind, until no single command can be removed.
     /// This starts the recorder for `subject`, so it needs Java.
-    pub(crate) fn shrink(&mut self, subject: &str, replay: impl Fn(&Value) -> Replay) {
+    pub(crate) fn shrink(&mut self, subject: &str, replay: impl Fn(&Value) -> ReplayResult) {
         if self.kinds.is_empty() {
             return;
         }

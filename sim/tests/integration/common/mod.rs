@@ -38,10 +38,10 @@ pub(crate) fn every_ms(first: u64, interval: u64) -> Arrivals {
 }
 
 /// A fault that happens once, at `at` milliseconds.
-pub(crate) fn named_fault(name: &str, at: u64, effect: Effect) -> FaultSpec {
+pub(crate) fn named_fault(name: &str, at: u64, effect: FaultEffect) -> FaultSpec {
     FaultSpec {
         name: name.into(),
-        schedule: Schedule::once(at_ms(at)),
+        schedule: FaultSchedule::once(at_ms(at)),
         effect,
     }
 }
@@ -51,18 +51,18 @@ pub(crate) fn repeated(mut fault: FaultSpec, every_ms: u64) -> FaultSpec {
     fault
 }
 
-pub(crate) fn stop(broker: i32, how: Stop, restart_after: Option<SimDuration>) -> Effect {
-    Effect::Brokers(broker.into(), BrokerFault::Stop(how, restart_after))
+pub(crate) fn stop(broker: i32, how: Stop, restart_after: Option<SimDuration>) -> FaultEffect {
+    FaultEffect::Brokers(broker.into(), BrokerFault::Stop(how, restart_after))
 }
 
 /// Moves the leadership of the first partition.
-pub(crate) fn elect(broker: i32) -> Effect {
-    Effect::Admin(Command::PreferLeader((0, 0), broker))
+pub(crate) fn elect(broker: i32) -> FaultEffect {
+    FaultEffect::Admin(OperatorCommand::PreferLeader((0, 0), broker))
 }
 
 /// Moves the first partition.
-pub(crate) fn reassign(replicas: Vec<i32>) -> Effect {
-    Effect::Admin(Command::Reassign(Reassignment {
+pub(crate) fn reassign(replicas: Vec<i32>) -> FaultEffect {
+    FaultEffect::Admin(OperatorCommand::Reassign(Reassignment {
         targets: [((0, 0), replicas)].into(),
         ..Default::default()
     }))
@@ -73,13 +73,13 @@ pub(crate) fn separate(
     to: Vec<Node>,
     both_ways: bool,
     length: SimDuration,
-) -> Effect {
+) -> FaultEffect {
     let links = LinkSet::Between {
         from,
         to,
         both_ways,
     };
-    Effect::Links {
+    FaultEffect::Links {
         links,
         how: Impairment::Stall,
         length,
@@ -87,7 +87,7 @@ pub(crate) fn separate(
 }
 
 pub(crate) fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
-    let effect = Effect::Brokers(broker.into(), BrokerFault::Pause(ms(length)));
+    let effect = FaultEffect::Brokers(broker.into(), BrokerFault::Pause(ms(length)));
     named_fault(&format!("pause of {broker}"), at, effect)
 }
 
@@ -152,7 +152,7 @@ pub(crate) fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -
 
 /// Records a run. ISR changes are (broker, milliseconds).
 #[derive(Default, Debug)]
-pub(crate) struct Log {
+pub(crate) struct EventLog {
     /// When each record was sent. Latencies are right for one producer and one partition.
     sent: Vec<SimTime>,
     pub shrinks: Vec<(i32, u64)>,
@@ -173,7 +173,7 @@ pub(crate) struct Snapshot {
     pub held: Vec<i64>,
 }
 
-impl Observer for Log {
+impl Observer for EventLog {
     fn interest(&self) -> Interest {
         Interest {
             records: true,
@@ -244,8 +244,8 @@ pub(crate) fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (
 }
 
 /// Runs to the end, with a sample every `sample_ms`, or without samples if that is 0.
-pub(crate) fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSummary) {
-    let mut log = Log::default();
+pub(crate) fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (EventLog, RunSummary) {
+    let mut log = EventLog::default();
     let options = RunOptions {
         sample_every: (sample_ms > 0).then(|| ms(sample_ms)),
     };

@@ -11,15 +11,15 @@ use serde_json::{Value, json};
 
 use super::recording::{AlterPartition, Broker, Heartbeat, Op, Outcome, Partition};
 
-fn recorded_rules(sequence: &Value) -> ControllerRules {
+fn recorded_rules(sequence: &Value) -> KraftRules {
     let version = sequence["metadata_version"].as_str().unwrap();
     let mut rules = if sequence["variant"] == "released" {
         let (major, minor) = version.split_once('.').unwrap();
-        ControllerRules::of(major.parse().unwrap(), minor.parse().unwrap())
+        KraftRules::of(major.parse().unwrap(), minor.parse().unwrap())
             .unwrap_or_else(|| panic!("`ControllerRules::of` has no rules for Kafka {version}"))
     } else {
         // The trunk of October 2024 is 3.9 with the preview of ELR, which begins at 4.0-IV1.
-        let mut trunk = ControllerRules::of(3, 9).unwrap();
+        let mut trunk = KraftRules::of(3, 9).unwrap();
         if version >= "4.0-IV1" {
             trunk.restart = RestartRule::AlwaysUnclean;
         }
@@ -242,7 +242,7 @@ impl Harness {
         };
         let isr: Vec<IsrMember> = args.new_isr.iter().map(member).collect();
         let topic_exists = self.topic(&args.topic) != NO_TOPIC;
-        let change = IsrChange {
+        let change = AlterPartitionData {
             version: args.version,
             sender: broker_id(args.broker),
             sender_epoch: args.broker_epoch,

@@ -14,25 +14,25 @@ use isrlab_protocol::TimeMs;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::common::comparison::{Comparison, Finding, Replay};
+use crate::common::comparison::{ReplayResult, VectorComparison, VectorFinding};
 use crate::common::vectors;
 use harness::Harness;
 use listed::Evidence;
 use recording::{Op, Outcome};
 
-fn replay(sequence: &Value) -> Replay {
+fn replay(sequence: &Value) -> ReplayResult {
     let mut harness = Harness::new(sequence);
     let mut kafka = Outcome::default();
     let mut isrlab = Outcome::default();
     let mut has_cleared_elrs = false;
     let mut deleted_topics = BTreeSet::new();
     let mut states_match = true;
-    let mut replay = Replay::default();
+    let mut replay = ReplayResult::default();
 
     for (index, step) in sequence["steps"].as_array().unwrap().iter().enumerate() {
         let mut report = |what: String, detail: String, listed| {
             let name = step["op"].as_str().unwrap();
-            replay.findings.push(Finding {
+            replay.findings.push(VectorFinding {
                 kind: format!("{name}: {what}"),
                 detail: format!("step {index}, {}: {detail}", step["args"]),
                 listed,
@@ -123,7 +123,7 @@ impl Differences {
 
 #[test]
 fn follows_kafkas_controller() {
-    let comparison = Comparison::of_folder(&vectors::project_folder("controller"), replay);
+    let comparison = VectorComparison::of_folder(&vectors::project_folder("controller"), replay);
     comparison.assert_agreement();
     assert_eq!((comparison.sequences, comparison.steps), (285, 14_576));
 
@@ -145,7 +145,7 @@ fn follows_kafkas_controller() {
 #[ignore = "needs Java, and recordings in CONTROLLER_VECTORS: .ci/full recorder"]
 fn follows_new_recordings() {
     let folder = std::env::var_os("CONTROLLER_VECTORS").expect("CONTROLLER_VECTORS is not set");
-    let mut comparison = Comparison::of_folder(Path::new(&folder), replay);
+    let mut comparison = VectorComparison::of_folder(Path::new(&folder), replay);
     comparison.shrink("controller", replay);
     comparison.assert_agreement();
 }

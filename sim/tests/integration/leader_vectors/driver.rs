@@ -1,6 +1,6 @@
 //! Turns recorded inputs into messages for the [`Broker`] that simulations run, and describes the result.
 //!
-//! A *term* is the run of records that one leader appended in one epoch.
+//! A *stint* is the run of records that one leader appended in one epoch.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use isrlab_protocol::settings::ReplicationSettings;
 use isrlab_protocol::time::{SimDuration, SimTime};
 use isrlab_protocol::truncation::{EpochLog, divergence};
 use isrlab_protocol::{
-    Acks, LeaderSettings, Offset, Profile, ReplicaSet, ReplicaSlot, TermId, TimeMs,
+    Acks, LeaderSettings, Offset, Profile, ReplicaSet, ReplicaSlot, StintId, TimeMs,
 };
 
 use super::input::{Decision, Fetch, Input, Metadata, Phase, Replicate, UNREGISTERED, index_of};
@@ -109,8 +109,8 @@ pub(super) struct Driver<'a> {
     now: SimTime,
     metadata_offset: Offset,
     records_sent: u32,
-    /// The term of each leader epoch so far.
-    terms: BTreeMap<i32, TermId>,
+    /// The stint of each leader epoch so far.
+    stints: BTreeMap<i32, StintId>,
     /// The latest fetch of each follower, by id. A fetch session repeats no position.
     fetches: BTreeMap<u16, Fetch>,
     /// The position in the broker's own fetch session on each link.
@@ -135,7 +135,7 @@ impl<'a> Driver<'a> {
             now: SimTime::ZERO,
             metadata_offset: 0,
             records_sent: 0,
-            terms: BTreeMap::from([(NO_EPOCH, TermId::EMPTY)]),
+            stints: BTreeMap::from([(NO_EPOCH, StintId::EMPTY)]),
             fetches: BTreeMap::new(),
             positions: BTreeMap::new(),
             proposal: None,
@@ -326,7 +326,7 @@ impl<'a> Driver<'a> {
 
         let replica = self.broker.replica(REPLICA);
         if replica.state().is_leading() {
-            self.terms.insert(replica.leader_epoch(), replica.term());
+            self.stints.insert(replica.leader_epoch(), replica.stint());
         }
     }
 
@@ -340,7 +340,7 @@ impl<'a> Driver<'a> {
                 partition: PARTITION,
                 leader_epoch: fetch.leader_epoch,
                 offset: fetch.offset,
-                term: self.term_with_epoch(fetch.last_fetched_epoch),
+                stint: self.stint_with_epoch(fetch.last_fetched_epoch),
             });
         }
 
@@ -355,10 +355,10 @@ impl<'a> Driver<'a> {
         self.send(link, Body::Fetch(Box::new(request)));
     }
 
-    /// Returns a term for a follower's fetch. The leader reads only its epoch.
-    fn term_with_epoch(&mut self, epoch: i32) -> TermId {
-        let known = self.terms.get(&epoch).copied();
-        known.unwrap_or_else(|| self.arena.records.begin(TermId::EMPTY, 0, epoch))
+    /// Returns a stint for a follower's fetch. The leader reads only its epoch.
+    fn stint_with_epoch(&mut self, epoch: i32) -> StintId {
+        let known = self.stints.get(&epoch).copied();
+        known.unwrap_or_else(|| self.arena.records.begin(StintId::EMPTY, 0, epoch))
     }
 
     fn respond(&mut self, decision: &Decision) {
@@ -377,10 +377,10 @@ impl<'a> Driver<'a> {
 
     /// Responds to the broker's fetches as another leader, until one of them gets records.
     fn replicate(&mut self, replicate: &Replicate) {
-        let mut term = TermId::EMPTY;
+        let mut stint = StintId::EMPTY;
         for (offset, &epoch) in (0..).zip(&replicate.log) {
-            let begin = || self.arena.records.begin(term, offset, epoch);
-            term = *self.terms.entry(epoch).or_insert_with(begin);
+            let begin = || self.arena.records.begin(stint, offset, epoch);
+            stint = *self.stints.entry(epoch).or_insert_with(begin);
         }
 
         let link = link_to_leader(index_of(replicate.leader));
@@ -399,7 +399,7 @@ impl<'a> Driver<'a> {
         // Each divergence removes at least one record.
         for _ in 0..=self.broker.replica(REPLICA).log().log_end_offset {
             let position = self.positions[&link];
-            let last_epoch = self.arena.records.history.epoch(position.term);
+            let last_epoch = self.arena.records.history.epoch(position.stint);
             let log = Epochs(&replicate.log);
             let diverging = divergence(&log, leader_epoch, last_epoch, position.offset);
             let records = FetchOutcome::Records(replicate.records);
@@ -408,7 +408,7 @@ impl<'a> Driver<'a> {
                 leader_epoch: position.leader_epoch,
                 outcome: diverging.map_or(records, FetchOutcome::Diverged),
                 bytes: 0,
-                term,
+                stint,
                 log_start_offset: 0,
                 log_end_offset: replicate.log.len() as Offset,
                 high_watermark: replicate.high_watermark,

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use self::driver::{Driver, FIELDS, OUTPUTS};
 use self::input::{Fetch, Input, Phase, Registration, UNREGISTERED};
-use crate::common::comparison::{Comparison, Finding, Replay};
+use crate::common::comparison::{ReplayResult, VectorComparison, VectorFinding};
 use crate::common::vectors;
 
 /// The limits of isrlab that the sequences reach. `docs/reference/limits.md` describes them.
@@ -109,7 +109,7 @@ impl<'a> Kafka<'a> {
     }
 
     /// Returns the finding if isrlab's `values` differ from Kafka's.
-    fn compare(&self, step: &Value, values: &[String]) -> Option<Finding> {
+    fn compare(&self, step: &Value, values: &[String]) -> Option<VectorFinding> {
         let mut fields = Vec::new();
         let mut details = Vec::new();
         for (index, value) in values.iter().enumerate() {
@@ -133,9 +133,9 @@ fn position_of(field: &str) -> usize {
     position.unwrap_or_else(|| panic!("unknown field {field}"))
 }
 
-fn finding(step: &Value, what: &str, detail: &str) -> Finding {
+fn finding(step: &Value, what: &str, detail: &str) -> VectorFinding {
     let operation = step["input"].as_object().unwrap().keys().next().unwrap();
-    Finding {
+    VectorFinding {
         kind: format!("{operation}: {what}"),
         detail: format!("at {}: {detail}", step["command"]),
         listed: None,
@@ -143,8 +143,8 @@ fn finding(step: &Value, what: &str, detail: &str) -> Finding {
 }
 
 /// Replays a sequence until the two states differ.
-fn replay(config: &Config, sequence: &Value) -> Replay {
-    let mut replay = Replay::default();
+fn replay(config: &Config, sequence: &Value) -> ReplayResult {
+    let mut replay = ReplayResult::default();
     let mut driver = Driver::new(config);
     let mut kafka = Kafka::default();
 
@@ -183,7 +183,7 @@ fn replay(config: &Config, sequence: &Value) -> Replay {
             let listed = Some(limit);
             replay
                 .findings
-                .extend(finding.map(|finding| Finding { listed, ..finding }));
+                .extend(finding.map(|finding| VectorFinding { listed, ..finding }));
 
             // In a simulation, the network drops this fetch.
             if let Some(before) = before.filter(|_| limit == OLD_PROCESS) {
@@ -195,7 +195,7 @@ fn replay(config: &Config, sequence: &Value) -> Replay {
 
         if let Some(finding) = kafka.compare(step, &values) {
             let listed = fixed_bug.map(Defect::name);
-            replay.findings.push(Finding { listed, ..finding });
+            replay.findings.push(VectorFinding { listed, ..finding });
             break;
         }
     }
@@ -208,7 +208,7 @@ fn config_with_fixes(fixed: &[Defect]) -> Config {
 }
 
 /// Fails unless the comparison has a finding of this bug in which `field` differs.
-fn assert_shows(comparison: &Comparison, bug: Defect, field: &str) {
+fn assert_shows(comparison: &VectorComparison, bug: Defect, field: &str) {
     let shows = comparison
         .kinds
         .keys()
@@ -216,10 +216,10 @@ fn assert_shows(comparison: &Comparison, bug: Defect, field: &str) {
     assert!(shows, "the fix of {} never changes {field}", bug.name());
 }
 
-fn compare_stored(fixed: &[Defect]) -> Comparison {
+fn compare_stored(fixed: &[Defect]) -> VectorComparison {
     let config = config_with_fixes(fixed);
     let folder = vectors::project_folder("isr/kraft");
-    Comparison::of_folder(&folder, |sequence| replay(&config, sequence))
+    VectorComparison::of_folder(&folder, |sequence| replay(&config, sequence))
 }
 
 #[test]
@@ -258,8 +258,9 @@ fn each_fix_disagrees_with_the_stored_sequences() {
 fn new_sequences_agree_and_reach_each_bug() {
     let folder = std::env::var_os("LEADER_VECTORS").expect("LEADER_VECTORS is not set");
     let config = config_with_fixes(&[]);
-    let mut comparison = Comparison::default();
-    let mut with_fixes = BUGS.map(|(bug, _)| (config_with_fixes(&[bug]), Comparison::default()));
+    let mut comparison = VectorComparison::default();
+    let mut with_fixes =
+        BUGS.map(|(bug, _)| (config_with_fixes(&[bug]), VectorComparison::default()));
     vectors::for_each(&PathBuf::from(folder), |_, sequence: Value| {
         comparison.add(&sequence, replay(&config, &sequence));
         for (config, comparison) in &mut with_fixes {

@@ -4,8 +4,8 @@ use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::node::broker::BrokerTimer;
 use isrlab_protocol::node::{
-    AlteredPartition, Body, ConnectionId, Delay, Effects, Generation, LargestTimestamp, Message,
-    NodeEvent, ProduceBatch, Proposal, Timer,
+    AlteredPartition, Body, ConnectionId, DelayKind, Effects, Generation, LargestTimestamp,
+    Message, NodeEvent, ProduceBatch, Proposal, Timer,
 };
 use isrlab_protocol::time::{SimDuration, SimTime};
 use isrlab_protocol::{Offset, ProduceError, TimeMs};
@@ -77,7 +77,7 @@ impl Effects for Outbox {
         None
     }
 
-    fn draw(&mut self, _: Delay) -> SimDuration {
+    fn draw(&mut self, _: DelayKind) -> SimDuration {
         SimDuration::ZERO
     }
 

@@ -16,7 +16,7 @@ use isrlab_sim::spec::{self, ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
-use super::{Generator, Target};
+use super::{FuzzTarget, Generator};
 use crate::execution::panic::catch_panic;
 use crate::simulate;
 
@@ -66,14 +66,14 @@ struct List {
 #[serde(deny_unknown_fields)]
 struct Definition {
     name: String,
-    steps: Vec<Step>,
+    steps: Vec<ClassicFault>,
 }
 
 /// One fault. It starts as late as possible within the previous one, which Kafka must have had time to notice.
 /// It is left out if no node has its role.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Step {
+struct ClassicFault {
     kind: FaultKind,
     role: Role,
     /// The length of the fault. `fuzz.length.max` is the default and the maximum.
@@ -157,7 +157,7 @@ impl Generator {
         &self,
         definition: Definition,
         aims: &[Aim<'_>],
-        target: &Target<'_>,
+        target: &FuzzTarget<'_>,
         seed: u64,
     ) -> Result<Sequence, LoadError> {
         let Definition { name, steps } = definition;
@@ -210,9 +210,9 @@ impl Generator {
     /// Returns the timed faults of the steps for one aim. The error names the limit of the search that forbids them.
     fn faults_of(
         &self,
-        steps: &[Step],
+        steps: &[ClassicFault],
         aim: &Aim<'_>,
-        target: &Target<'_>,
+        target: &FuzzTarget<'_>,
     ) -> Result<Vec<Fault>, Obstacle> {
         let spec = target.spec;
         let window = self.template.duration.0;
@@ -480,7 +480,7 @@ impl Aim<'_> {
     /// Returns the faults of a step that affects the brokers `ids`; at least one.
     fn faults(
         &self,
-        step: &Step,
+        step: &ClassicFault,
         ids: &[i32],
         at: SimDuration,
         length: NonZeroDuration,

@@ -12,7 +12,7 @@ use isrlab_protocol::{Acks, Profile};
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{Distribution, SimDuration};
 
-use super::Random;
+use super::FuzzRandom;
 
 /// The time between two samples of a lag. The default would take most of the time of a run.
 const LAG_SAMPLE_MS: u64 = 2_000;
@@ -49,7 +49,12 @@ struct ProducerLimits {
 /// Replaces the brokers, topics, clients and links of `file`, but keeps the settings that it has.
 ///
 /// `is_safe` is `fuzz.safe`: with it, neither unclean elections nor weak `acks` are drawn.
-pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
+pub(crate) fn draw(
+    file: &mut ScenarioFile,
+    profile: &Profile,
+    is_safe: bool,
+    random: &mut FuzzRandom,
+) {
     let has_short_timeouts = !random.one_in(4);
     let settings = file.settings.get_or_insert_default();
     draw_settings(settings, profile, is_safe, random);
@@ -128,7 +133,7 @@ pub(crate) fn draw_small(
     file: &mut ScenarioFile,
     profile: &Profile,
     is_safe: bool,
-    random: &mut Random,
+    random: &mut FuzzRandom,
 ) {
     let settings = file.settings.get_or_insert_default();
     set(
@@ -241,7 +246,7 @@ pub(crate) fn keep_own_values(file: &mut ScenarioFile, own: &ScenarioFile) {
 }
 
 /// Gives a few clusters stored records, and half of those a retention limit.
-pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
+pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut FuzzRandom) {
     if !random.one_in(16) {
         return;
     }
@@ -279,7 +284,7 @@ pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
 pub(crate) fn draw_delivery_timeout(
     file: &mut ScenarioFile,
     profile: &Profile,
-    random: &mut Random,
+    random: &mut FuzzRandom,
 ) {
     let producer = &mut file.producers[0];
     let client = producer
@@ -300,7 +305,7 @@ pub(crate) fn draw_delivery_timeout(
 ///
 /// A slow link achieves that with little load. It needs several producers, because a broker handles one request of
 /// each connection at a time, and `acks=all` makes that request wait for the followers.
-pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut Random) {
+pub(crate) fn draw_busy_partition(file: &mut ScenarioFile, random: &mut FuzzRandom) {
     let has_small_fetches = file
         .settings
         .as_ref()
@@ -340,7 +345,7 @@ fn add_busy_producers(file: &mut ScenarioFile, record_bytes: Bytes) {
 /// Gives a few clusters followers that copy only one batch in each fetch. Returns whether it did.
 ///
 /// They keep up with the load on a fast link. During a `link-delay` they keep fetching, but are slower than the load.
-pub(crate) fn draw_slow_followers(file: &mut ScenarioFile, random: &mut Random) -> bool {
+pub(crate) fn draw_slow_followers(file: &mut ScenarioFile, random: &mut FuzzRandom) -> bool {
     let settings = file.settings.get_or_insert_default();
     let has_fetch_limit =
         settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.min.bytes");
@@ -360,7 +365,7 @@ pub(crate) fn draw_slow_followers(file: &mut ScenarioFile, random: &mut Random) 
 }
 
 /// Gives a few clusters replication throttles, if the version has them. The rates are near that of the load.
-pub(crate) fn draw_throttles(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+pub(crate) fn draw_throttles(settings: &mut Settings, profile: &Profile, random: &mut FuzzRandom) {
     if profile.throttle.is_none() || !random.one_in(24) {
         return;
     }
@@ -376,7 +381,7 @@ pub(crate) fn draw_throttles(settings: &mut Settings, profile: &Profile, random:
 }
 
 /// Gives some clusters threads that are slow, or that take no time.
-pub(crate) fn draw_races(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+pub(crate) fn draw_races(settings: &mut Settings, profile: &Profile, random: &mut FuzzRandom) {
     let controller_key = profile
         .controller
         .has_zookeeper()
@@ -406,7 +411,12 @@ fn topic(name: &str, replicas: Vec<Vec<i32>>) -> Topic {
 }
 
 /// Draws the brokers' settings for durability, fetches and elections.
-fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, random: &mut Random) {
+fn draw_settings(
+    settings: &mut Settings,
+    profile: &Profile,
+    is_safe: bool,
+    random: &mut FuzzRandom,
+) {
     set(
         settings,
         "min.insync.replicas",
@@ -460,7 +470,7 @@ fn draw_unclean_elections(
     settings: &mut Settings,
     profile: &Profile,
     is_safe: bool,
-    random: &mut Random,
+    random: &mut FuzzRandom,
 ) {
     let is_unclean = !is_safe && random.one_in(3);
     let is_default = is_unclean == profile.defaults.unclean_leader_election;
@@ -472,7 +482,7 @@ fn draw_unclean_elections(
 }
 
 /// Lowers the timeouts after which brokers and the controller notice a fault.
-fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut FuzzRandom) {
     let lag = random.pick(&["1s", "2s", "5s", "10s"]);
     set(settings, "replica.lag.time.max.ms", lag);
     let request = random.pick(&["3s", "5s", "10s"]);
@@ -504,7 +514,7 @@ fn set(settings: &mut Settings, name: &str, value: impl serde::Serialize) {
 }
 
 /// Draws a distribution of delays with a typical value of 1 to 50 ms.
-fn delay(random: &mut Random) -> Delay {
+fn delay(random: &mut FuzzRandom) -> Delay {
     let typical = SimDuration::from_millis(random.pick(&[1, 2, 5, 20, 50]));
     Delay(random.pick(&[
         Distribution::Constant(typical),
@@ -520,7 +530,7 @@ fn delay(random: &mut Random) -> Delay {
     ]))
 }
 
-fn link(random: &mut Random) -> Link {
+fn link(random: &mut FuzzRandom) -> Link {
     Link {
         latency: Some(delay(random)),
         // The largest fetch must arrive within the shortest request timeout.
@@ -530,7 +540,7 @@ fn link(random: &mut Random) -> Link {
 }
 
 /// Returns a broker with few I/O threads, which take time for each request.
-fn busy_broker(random: &mut Random) -> Broker {
+fn busy_broker(random: &mut FuzzRandom) -> Broker {
     Broker {
         id: 1,
         num_io_threads: Some(2),
@@ -539,13 +549,13 @@ fn busy_broker(random: &mut Random) -> Broker {
     }
 }
 
-fn client_version(random: &mut Random) -> Option<ClientVersion> {
+fn client_version(random: &mut FuzzRandom) -> Option<ClientVersion> {
     let client = random.maybe(8, &ClientProfile::VERSIONS)?;
     ClientVersion::parse(client.name)
 }
 
 /// Draws a producer with a low rate. `index` gives it its name.
-fn producer(index: usize, limits: ProducerLimits, random: &mut Random) -> Producer {
+fn producer(index: usize, limits: ProducerLimits, random: &mut FuzzRandom) -> Producer {
     let ProducerLimits {
         is_safe,
         has_short_timeouts,
@@ -622,7 +632,7 @@ fn producer(index: usize, limits: ProducerLimits, random: &mut Random) -> Produc
 }
 
 /// Adds a mirror from the first topic to a new one, which has the same replicas in reverse order.
-pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
+pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut FuzzRandom) {
     let mut replicas = file.topics[0].replicas.clone();
     replicas.iter_mut().for_each(|ids| ids.reverse());
     file.topics.push(topic(MIRROR_TOPIC, replicas));
@@ -650,7 +660,7 @@ pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
 }
 
 /// Adds a share group that reads the first topic.
-pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut FuzzRandom) {
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
 
@@ -702,7 +712,7 @@ pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random
 }
 
 /// Sets timestamp limits, and adds a producer whose batches can have records on both sides of one.
-pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut FuzzRandom) {
     let Some(rules) = profile.timestamp_rules else {
         return;
     };

@@ -1,6 +1,6 @@
 //! Draws single faults for a cluster.
 //!
-//! The caller chooses the kind and the time. [`Target::draw`] then draws a *victim*, which is a partition and one of
+//! The caller chooses the kind and the time. [`FuzzTarget::draw`] then draws a *victim*, which is a partition and one of
 //! its brokers, and the keys that the kind needs. With `fuzz.safe`, it rejects a fault after which Kafka would no
 //! longer promise to keep every record.
 //!
@@ -11,7 +11,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX, TopicSpec};
 use itertools::Itertools;
 
-use super::Random;
+use super::FuzzRandom;
 use crate::search::fuzz::Visit;
 
 /// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
@@ -50,12 +50,12 @@ pub(crate) fn weight(kind: FaultKind) -> usize {
 }
 
 /// Draws the median delay of a `link-jitter`. With it, 0.3 to 8 % of the messages take over a second.
-pub(crate) fn jitter_median(random: &mut Random) -> NonZeroDuration {
+pub(crate) fn jitter_median(random: &mut FuzzRandom) -> NonZeroDuration {
     Duration::from_millis(random.magnitude(16, 127))
 }
 
 /// The cluster that gets the faults, and their limits.
-pub(crate) struct Target<'a> {
+pub(crate) struct FuzzTarget<'a> {
     pub spec: &'a ClusterSpec,
     /// The visit that a mutation continues from. Most new faults aim at its partition, and many at its replica.
     pub focus: Option<Visit>,
@@ -83,7 +83,7 @@ struct Victim<'a> {
     broker: BrokerRef,
 }
 
-impl Target<'_> {
+impl FuzzTarget<'_> {
     /// Draws a fault without a name. Returns `None` if the cluster cannot have one of this
     /// kind beside the `others`.
     pub(crate) fn draw(
@@ -91,7 +91,7 @@ impl Target<'_> {
         kind: FaultKind,
         at_ms: u64,
         others: &[Fault],
-        random: &mut Random,
+        random: &mut FuzzRandom,
     ) -> Option<Fault> {
         let victim = self.draw_victim(others, random);
         let length = self.length(random);
@@ -119,7 +119,7 @@ impl Target<'_> {
     }
 
     /// Draws a partition and one of its brokers, preferably those of the focus.
-    fn draw_victim(&self, others: &[Fault], random: &mut Random) -> Victim<'_> {
+    fn draw_victim(&self, others: &[Fault], random: &mut FuzzRandom) -> Victim<'_> {
         let spec = self.spec;
         let ignores_focus = self.focus.is_some() && random.one_in(5);
         let focus = if ignores_focus { None } else { self.focus };
@@ -177,7 +177,7 @@ impl Target<'_> {
         &self,
         fault: &mut Fault,
         victim: Victim<'_>,
-        random: &mut Random,
+        random: &mut FuzzRandom,
     ) -> Option<()> {
         use FaultKind::*;
         let Victim {
@@ -256,7 +256,7 @@ impl Target<'_> {
     }
 
     /// Makes some faults follow an event, and a few others repeat.
-    fn draw_timing(&self, fault: &mut Fault, random: &mut Random) {
+    fn draw_timing(&self, fault: &mut Fault, random: &mut FuzzRandom) {
         use FaultKind::*;
         let until = fault.at.0 + SimDuration::from_millis(random.magnitude(8_000, 40_000));
 
@@ -281,13 +281,13 @@ impl Target<'_> {
     }
 
     /// Draws the length of a fault. Most last long enough for a timeout to pass.
-    pub(crate) fn length(&self, random: &mut Random) -> NonZeroDuration {
+    pub(crate) fn length(&self, random: &mut FuzzRandom) -> NonZeroDuration {
         let shortest = random.pick(&[50, 1_000, 4_000]);
         Duration::from_millis(random.magnitude(shortest, self.length_max_ms))
     }
 
     /// Draws the name of a producer or a share group; `None` if the cluster has neither.
-    fn client(&self, random: &mut Random) -> Option<String> {
+    fn client(&self, random: &mut FuzzRandom) -> Option<String> {
         let groups = self.spec.lag.share_groups.iter().map(|group| &group.name);
         let names: Vec<_> = self
             .spec
@@ -301,7 +301,7 @@ impl Target<'_> {
 
     /// Draws the sides `from` and `to` of a network partition, most of which affect broker `id`.
     /// An empty `to` stands for all other nodes.
-    fn sides(&self, id: i32, replicas: &[i32], random: &mut Random) -> (Vec<Node>, Vec<Node>) {
+    fn sides(&self, id: i32, replicas: &[i32], random: &mut FuzzRandom) -> (Vec<Node>, Vec<Node>) {
         let broker = vec![Node::Broker(id)];
         let peers = replicas.iter().filter(|&&other| other != id);
         let peers: Vec<Node> = peers.copied().map(Node::Broker).collect();
@@ -321,7 +321,7 @@ impl Target<'_> {
 
     /// Draws the target of a reassignment. `first` is the partition's first assignment, and `ever`
     /// has all brokers that other reassignments give it.
-    fn assignment(&self, first: &[i32], ever: &[i32], random: &mut Random) -> Vec<i32> {
+    fn assignment(&self, first: &[i32], ever: &[i32], random: &mut FuzzRandom) -> Vec<i32> {
         let mut candidates = ever.to_vec();
         let new = random.pick(&self.spec.brokers).id;
         if !ever.contains(&new) && ever.len() < REPLICAS_MAX {

@@ -16,7 +16,7 @@ mod fault;
 mod random;
 
 pub(crate) use classic::Sequence;
-use fault::{Target, weight};
+use fault::{FuzzTarget, weight};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
 use isrlab_scenarios::file::{
@@ -25,7 +25,7 @@ use isrlab_scenarios::file::{
 use isrlab_scenarios::{Expectation, LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::spec::ClusterSpec;
-use random::Random;
+use random::FuzzRandom;
 
 use super::corpus::Parent;
 use super::{Corpus, Visit};
@@ -187,7 +187,7 @@ impl Generator {
 
     /// Like [`Self::scenario`], but does not check the faults.
     pub(super) fn file(&self, seed: u64, corpus: &Corpus) -> Result<ScenarioFile, LoadError> {
-        let random = &mut Random(Streams::new(seed).stream("fuzz", "scenario"));
+        let random = &mut FuzzRandom(Streams::new(seed).stream("fuzz", "scenario"));
         let mut kinds = self.swarm(random);
         let mut parent = corpus.choose(&mut random.0);
         if parent.is_some() && random.one_in(NEW_SCENARIO_ONE_IN) {
@@ -260,7 +260,7 @@ impl Generator {
         // A small cluster has no mirror and no share group.
         let needs_large_cluster = self.has_random_cluster() && kinds.iter().any(needs_reader);
 
-        let random = &mut Random(Streams::new(seed).stream("fuzz", "noise"));
+        let random = &mut FuzzRandom(Streams::new(seed).stream("fuzz", "noise"));
         if !is_within_limits || needs_large_cluster || !random.one_in(NOISE_ONE_IN) {
             return None;
         }
@@ -313,8 +313,8 @@ impl Generator {
     }
 
     /// Combines a cluster with the limits of its faults. `focus` is the visit that a mutation continues from.
-    fn target<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> Target<'a> {
-        Target {
+    fn target<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> FuzzTarget<'a> {
+        FuzzTarget {
             spec,
             focus,
             is_safe: self.is_safe(),
@@ -331,10 +331,10 @@ impl Generator {
         file: &mut ScenarioFile,
         kinds: &mut Vec<FaultKind>,
         seed: u64,
-        random: &mut Random,
+        random: &mut FuzzRandom,
     ) {
         // Each feature has its own stream, so that its draws do not shift those of the others.
-        let stream = |purpose| Random(Streams::new(seed).stream("fuzz", purpose));
+        let stream = |purpose| FuzzRandom(Streams::new(seed).stream("fuzz", purpose));
         cluster::draw(file, &self.profile, self.is_safe(), random);
         cluster::draw_storage(file, &mut stream("storage"));
         cluster::draw_races(
@@ -414,7 +414,7 @@ impl Generator {
     /// Draws the few kinds that one seed uses (Groce and others, "Swarm Testing", 2012).
     ///
     /// Some seeds ignore the weights, so that two rare kinds also meet.
-    fn swarm(&self, random: &mut Random) -> Vec<FaultKind> {
+    fn swarm(&self, random: &mut FuzzRandom) -> Vec<FaultKind> {
         // A maximum of 1 makes all kinds equally likely. The minimum of 1 keeps the kinds that only `fuzz.kinds` names.
         let weight_max = random.pick(&[1, usize::MAX, usize::MAX, usize::MAX]);
         let weighted: Vec<FaultKind> = self
@@ -435,8 +435,8 @@ impl Generator {
         count: usize,
         start_ms: u64,
         kinds: &[FaultKind],
-        target: &Target<'_>,
-        random: &mut Random,
+        target: &FuzzTarget<'_>,
+        random: &mut FuzzRandom,
     ) {
         let window_ms = self.window_ms(faults, start_ms);
         let gap_max_ms = random.pick(&[2_000, 10_000, 30_000]).min(window_ms / 4 + 1);
@@ -505,7 +505,12 @@ fn needs_reader(kind: &FaultKind) -> bool {
 }
 
 /// Drops the faults after `time`, and gives some of those that are active then another end.
-fn rewind(faults: &mut Vec<Fault>, time: SimTime, target: &Target<'_>, random: &mut Random) {
+fn rewind(
+    faults: &mut Vec<Fault>,
+    time: SimTime,
+    target: &FuzzTarget<'_>,
+    random: &mut FuzzRandom,
+) {
     faults.retain(|fault| fault.at.time() <= time);
     // If the state does not need this fault, the corpus gets a shorter scenario for it.
     if !faults.is_empty() && random.one_in(3) {

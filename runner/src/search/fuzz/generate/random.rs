@@ -1,11 +1,11 @@
 //! Random choices. They use only integers, so they are the same on every platform.
 
-use isrlab_sim::engine::Stream;
+use isrlab_sim::engine::RandomStream;
 
 /// A stream of random numbers, with the kinds of draw that the generator needs.
-pub(crate) struct Random(pub Stream);
+pub(crate) struct FuzzRandom(pub RandomStream);
 
-impl Random {
+impl FuzzRandom {
     /// Draws from `low..=high`.
     pub(crate) fn between(&mut self, low: usize, high: usize) -> usize {
         low + self.0.below((high - low + 1) as u64) as usize

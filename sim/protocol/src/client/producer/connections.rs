@@ -4,7 +4,7 @@
 //! a disconnect closes it, and fails its requests in flight. The next attempt waits for a reconnect backoff.
 
 use super::queue::{QueueState, ReadyList};
-use super::{NO_METADATA, Producer, ProducerEffects, Timer};
+use super::{NO_METADATA, Producer, ProducerEffects, ProducerTimer};
 use crate::ProduceError;
 use crate::client::batch::{BatchId, InFlight, ProducerBatch, RequestKind};
 use crate::client::settings::ProducerSettings;
@@ -109,7 +109,12 @@ impl Producer {
         if !connection.deadline.is_pending() {
             std::hint::cold_path();
             let (timeout, _) = self.response_timeout(broker);
-            self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
+            self.set_timer(
+                ProducerTimer::Connection,
+                broker,
+                effects.now() + timeout,
+                effects,
+            );
         }
     }
 
@@ -142,7 +147,7 @@ impl Producer {
         }
         let retry_at = connection.retry_at;
         if retry_at > effects.now() {
-            return self.set_timer(Timer::Connection, broker, retry_at, effects);
+            return self.set_timer(ProducerTimer::Connection, broker, retry_at, effects);
         }
 
         connection.state = State::Connecting;
@@ -152,7 +157,12 @@ impl Producer {
         connection.attempts = connection.attempts.saturating_add(1);
 
         let timeout = connection.setup_timeout(&self.settings);
-        self.set_timer(Timer::Connection, broker, effects.now() + timeout, effects);
+        self.set_timer(
+            ProducerTimer::Connection,
+            broker,
+            effects.now() + timeout,
+            effects,
+        );
         effects.connect(broker);
     }
 

@@ -3,7 +3,7 @@
 //! One timer serves all batches. A queued batch that expires is released immediately. A batch in flight
 //! is reported as failed too, but stays in its request until a response arrives or the connection closes.
 
-use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, Producer, ProducerEffects, ProducerTimer};
 use crate::ProduceError;
 use crate::client::ProducerTimeout;
 use crate::client::batch::{BatchId, RequestKind};
@@ -25,7 +25,7 @@ impl Producer {
     pub(super) fn ensure_expiry_timer(&mut self, effects: &mut impl ProducerEffects) {
         if !self.expiry.is_pending() {
             self.set_timer(
-                Timer::Expiry,
+                ProducerTimer::Expiry,
                 ANY_BROKER,
                 effects.now() + self.lifetime(),
                 effects,
@@ -75,7 +75,7 @@ impl Producer {
             }
         }
 
-        self.set_timer(Timer::Expiry, ANY_BROKER, next_expiry, effects);
+        self.set_timer(ProducerTimer::Expiry, ANY_BROKER, next_expiry, effects);
         self.needs_rebuild = true;
     }
 

@@ -45,7 +45,7 @@ const ANY_BROKER: usize = 0;
 
 /// A timer of a producer. The caller passes it to [`Producer::on_timer`] at its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Timer {
+pub enum ProducerTimer {
     /// `linger.ms` ends for a partition of a broker.
     Linger,
     /// A request to a broker may have timed out, or the reconnect backoff ends.
@@ -82,7 +82,7 @@ pub trait ProducerEffects {
 
     /// Schedules a call of [`Producer::on_timer`] at `at`. `broker` is 0 for timers that do not
     /// belong to a connection.
-    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime);
+    fn schedule(&mut self, timer: ProducerTimer, broker: usize, at: SimTime);
 
     /// Returns the leader of a partition in a metadata version.
     fn leader(&self, metadata_version: u32, partition: u32) -> Option<Leader>;
@@ -151,7 +151,7 @@ pub struct Producer {
     /// The minimum number of bytes of `buffer.memory` that a batch takes. Kafka allocates the full
     /// `batch.size`.
     min_batch_memory: u32,
-    /// The pending [`Timer::Expiry`].
+    /// The pending [`ProducerTimer::Expiry`].
     expiry: Deadline,
     /// A failure or a leader change has invalidated the ready lists.
     needs_rebuild: bool,
@@ -167,7 +167,7 @@ pub struct Producer {
     has_overdue: bool,
     batches: BatchTable,
     settings: ProducerSettings,
-    /// The pending [`Timer::Retry`].
+    /// The pending [`ProducerTimer::Retry`].
     retry: Deadline,
     blocked: BlockedQueue,
     /// The partition that comes first when the ready lists are rebuilt.
@@ -250,7 +250,7 @@ impl Producer {
                 self.connections[leader.broker as usize].state = State::Open;
             }
         }
-        self.set_timer(Timer::Metadata, ANY_BROKER, first_refresh, effects);
+        self.set_timer(ProducerTimer::Metadata, ANY_BROKER, first_refresh, effects);
     }
 
     /// Whether the producer can send requests to a broker without connecting first.
@@ -259,7 +259,12 @@ impl Producer {
     }
 
     /// Handles a timer from [`ProducerEffects::schedule`].
-    pub fn on_timer(&mut self, timer: Timer, broker: usize, effects: &mut impl ProducerEffects) {
+    pub fn on_timer(
+        &mut self,
+        timer: ProducerTimer,
+        broker: usize,
+        effects: &mut impl ProducerEffects,
+    ) {
         let is_due = self.deadline(timer, broker).fire(effects.now());
         if is_due {
             if self.ends_sleep(timer, broker, effects.now()) {
@@ -267,14 +272,14 @@ impl Producer {
             }
 
             match timer {
-                Timer::Linger => self.send_ready(broker, effects),
-                Timer::Connection => self.on_connection_timer(broker, effects),
-                Timer::Retry => {
+                ProducerTimer::Linger => self.send_ready(broker, effects),
+                ProducerTimer::Connection => self.on_connection_timer(broker, effects),
+                ProducerTimer::Retry => {
                     self.refuse_blocked(effects);
                     self.needs_rebuild = true;
                 }
-                Timer::Expiry => self.expire(effects),
-                Timer::Metadata => self.wants_metadata = true,
+                ProducerTimer::Expiry => self.expire(effects),
+                ProducerTimer::Metadata => self.wants_metadata = true,
             }
         }
 
@@ -282,13 +287,13 @@ impl Producer {
     }
 
     #[inline(always)]
-    fn deadline(&mut self, timer: Timer, broker: usize) -> &mut Deadline {
+    fn deadline(&mut self, timer: ProducerTimer, broker: usize) -> &mut Deadline {
         match timer {
-            Timer::Linger => &mut self.connections[broker].linger,
-            Timer::Connection => &mut self.connections[broker].deadline,
-            Timer::Retry => &mut self.retry,
-            Timer::Expiry => &mut self.expiry,
-            Timer::Metadata => &mut self.refresh.timer,
+            ProducerTimer::Linger => &mut self.connections[broker].linger,
+            ProducerTimer::Connection => &mut self.connections[broker].deadline,
+            ProducerTimer::Retry => &mut self.retry,
+            ProducerTimer::Expiry => &mut self.expiry,
+            ProducerTimer::Metadata => &mut self.refresh.timer,
         }
     }
 
@@ -296,7 +301,7 @@ impl Producer {
     #[inline(always)]
     fn set_timer(
         &mut self,
-        timer: Timer,
+        timer: ProducerTimer,
         broker: usize,
         at: SimTime,
         effects: &mut impl ProducerEffects,

@@ -6,7 +6,7 @@
 //! *producer epoch*, and renumbers the batches that wait for a retry.
 
 use super::queue::QueueState;
-use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, Producer, ProducerEffects, ProducerTimer};
 use crate::ProduceError;
 use crate::client::batch::{BatchId, RequestKind};
 use crate::client::{NONE, ProducerTimeout};
@@ -64,7 +64,7 @@ impl Producer {
 
         if self.needs_rebuild {
             // A client handles all responses that have arrived before it sends anything.
-            return self.set_timer(Timer::Retry, ANY_BROKER, effects.now(), effects);
+            return self.set_timer(ProducerTimer::Retry, ANY_BROKER, effects.now(), effects);
         }
 
         if self.has_blocked {

@@ -16,7 +16,7 @@
 
 use super::connections::State;
 use super::queue::QueueState;
-use super::{Producer, ProducerEffects, Timer};
+use super::{Producer, ProducerEffects, ProducerTimer};
 use crate::time::{SimDuration, SimTime, millis};
 
 /// Linux lets a poll last longer by its timeout divided by this number, or 0.1 % (`select_estimate_accuracy`).
@@ -35,16 +35,16 @@ impl Producer {
 
     /// Whether a timer that fires now wakes the thread. It does not if its wait has already ended.
     #[inline]
-    pub(super) fn ends_sleep(&self, timer: Timer, broker: usize, now: SimTime) -> bool {
+    pub(super) fn ends_sleep(&self, timer: ProducerTimer, broker: usize, now: SimTime) -> bool {
         let queues = &self.queues.all;
         match timer {
-            Timer::Linger => self.linger_end(broker) == Some(now),
-            Timer::Retry => queues
+            ProducerTimer::Linger => self.linger_end(broker) == Some(now),
+            ProducerTimer::Retry => queues
                 .iter()
                 .any(|queue| queue.state == QueueState::Backoff && queue.retry_at <= now),
-            Timer::Metadata => true,
+            ProducerTimer::Metadata => true,
             // Their handlers find out whether anything is due.
-            Timer::Connection | Timer::Expiry => false,
+            ProducerTimer::Connection | ProducerTimer::Expiry => false,
         }
     }
 
@@ -57,14 +57,14 @@ impl Producer {
         };
         let now = effects.now();
         if due > now {
-            return self.set_timer(Timer::Connection, broker, due, effects);
+            return self.set_timer(ProducerTimer::Connection, broker, due, effects);
         }
 
         let noticed_at = self.first_wake_from(due);
         if noticed_at > now {
             self.connections[broker].is_overdue = true;
             self.has_overdue = true;
-            return self.set_timer(Timer::Connection, broker, noticed_at, effects);
+            return self.set_timer(ProducerTimer::Connection, broker, noticed_at, effects);
         }
 
         self.wake(effects);

@@ -6,7 +6,7 @@
 
 use super::connections::{State, jitter};
 use super::queue::QueueState;
-use super::{ANY_BROKER, NO_METADATA, Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, NO_METADATA, Producer, ProducerEffects, ProducerTimer};
 use crate::client::NONE;
 use crate::client::batch::RequestKind;
 use crate::client::timer::Deadline;
@@ -125,7 +125,7 @@ impl Producer {
         let wanted_since = *self.refresh.wanted_since.get_or_insert(now);
         let not_before = self.next_refresh(effects);
         if not_before > now {
-            return self.set_timer(Timer::Metadata, ANY_BROKER, not_before, effects);
+            return self.set_timer(ProducerTimer::Metadata, ANY_BROKER, not_before, effects);
         }
 
         let Candidates {
@@ -158,7 +158,7 @@ impl Producer {
             self.reconnect(broker, effects);
         }
         let retry_at = now + self.settings.reconnect_backoff;
-        self.set_timer(Timer::Metadata, ANY_BROKER, retry_at, effects);
+        self.set_timer(ProducerTimer::Metadata, ANY_BROKER, retry_at, effects);
     }
 
     /// Drops the metadata and starts again with the bootstrap servers, which have no backoff (KIP-1102).
@@ -225,7 +225,7 @@ impl Producer {
             max_age = max_age.min(LEADER_QUERY_INTERVAL);
         }
         self.set_timer(
-            Timer::Metadata,
+            ProducerTimer::Metadata,
             ANY_BROKER,
             effects.now() + max_age,
             effects,

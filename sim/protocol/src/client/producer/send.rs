@@ -6,7 +6,7 @@
 
 use super::connections::State;
 use super::queue::{QueueState, ReadyList};
-use super::{ANY_BROKER, Producer, ProducerEffects, Timer};
+use super::{ANY_BROKER, Producer, ProducerEffects, ProducerTimer};
 use crate::Acks;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
@@ -44,7 +44,7 @@ impl Producer {
         let retry_at = queue.retry_at;
         if is_retry && retry_at > effects.now() {
             queue.state = QueueState::Backoff;
-            self.set_timer(Timer::Retry, ANY_BROKER, retry_at, effects);
+            self.set_timer(ProducerTimer::Retry, ANY_BROKER, retry_at, effects);
             return None;
         }
 
@@ -131,7 +131,7 @@ impl Producer {
             if let Some(due) = self.linger_end(broker)
                 && due > effects.now()
             {
-                return self.set_timer(Timer::Linger, broker, due, effects);
+                return self.set_timer(ProducerTimer::Linger, broker, due, effects);
             }
             self.send_request(broker, effects);
         }

@@ -3,7 +3,7 @@
 //! A [`Test`] appends records, lets time pass and responds for the brokers. It then compares the producer's
 //! [`Action`]s with the expected ones. Times are in milliseconds, and by default ten records fill a batch.
 
-use super::{Producer, ProducerEffects, Shortage, State, Timer};
+use super::{Producer, ProducerEffects, ProducerTimer, Shortage, State};
 use crate::Acks;
 use crate::ProduceError::{self, *};
 use crate::client::{
@@ -49,7 +49,7 @@ struct SentBatch {
 /// A timer that has not fired yet.
 struct ScheduledTimer {
     at: SimTime,
-    timer: Timer,
+    timer: ProducerTimer,
     broker: usize,
 }
 
@@ -139,7 +139,7 @@ impl ProducerEffects for World {
         self.record(Action::Closed { broker, in_flight });
     }
 
-    fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime) {
+    fn schedule(&mut self, timer: ProducerTimer, broker: usize, at: SimTime) {
         self.timers.push(ScheduledTimer { at, timer, broker });
     }
 

@@ -11,9 +11,9 @@ use crate::controller::{
 
 /// One partition of an AlterPartition request (KIP-497).
 #[derive(Clone, Copy, Debug)]
-pub struct IsrChange<'a> {
+pub struct AlterPartitionData<'a> {
     /// Version of the request, 0 to 3; brokers of the controller's version send
-    /// [`super::ControllerRules::alter_partition_version`].
+    /// [`super::KraftRules::alter_partition_version`].
     pub version: u8,
     /// The broker that claims to be the leader.
     pub sender: BrokerIndex,
@@ -48,7 +48,7 @@ impl KraftController {
     /// member. With [`ControllerError::NewLeaderElected`] the change was written nevertheless.
     pub fn alter_partition(
         &mut self,
-        change: &IsrChange<'_>,
+        change: &AlterPartitionData<'_>,
     ) -> Result<&PartitionState, ControllerError> {
         let partition = change.partition;
         self.check_isr_change(change)?;
@@ -71,7 +71,7 @@ impl KraftController {
     }
 
     /// Validates a request. The order of the checks is Kafka's; it decides which error a sender sees.
-    fn check_isr_change(&self, change: &IsrChange<'_>) -> Result<(), ControllerError> {
+    fn check_isr_change(&self, change: &AlterPartitionData<'_>) -> Result<(), ControllerError> {
         self.check_epoch(change.sender, change.sender_epoch)?;
         let Some(state) = self.partition(change.partition) else {
             let uses_topic_names = change.version < ALTER_PARTITION_KIP_841;

@@ -30,7 +30,7 @@ impl KraftController {
         }
         if !state.elr.is_empty() {
             let overlap = state.isr.iter().any(|member| state.elr.contains(member));
-            checked.record(Property::IsrAndElrDisjoint, !overlap);
+            checked.record(Property::IsrAndElrApart, !overlap);
         }
         if !is_last_member {
             checked.record(Property::FencedNotInIsr, !state.isr.iter().any(is_fenced));

@@ -26,7 +26,7 @@ mod topic;
 #[cfg(test)]
 mod tests;
 
-pub use alter_partition::{IsrChange, IsrMember};
+pub use alter_partition::{AlterPartitionData, IsrMember};
 pub use broker::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatResponse,
 };
@@ -40,7 +40,7 @@ pub(crate) use progress::{Duty, Occasion};
 pub(crate) use record::label;
 pub use record::{MetadataChange, MetadataRecord, TopicSetting};
 pub(super) use requested::RequestedReplicas;
-pub use rules::{ControllerRules, ReassignmentRule, RestartRule, SessionRule, ShrinkRule};
+pub use rules::{KraftRules, ReassignmentRule, RestartRule, SessionRule, ShrinkRule};
 pub use task::ControllerSettings;
 use task::Tasks;
 use topic::Topic;
@@ -52,7 +52,7 @@ use crate::Offset;
 /// The active controller and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct KraftController {
-    rules: ControllerRules,
+    rules: KraftRules,
     settings: ControllerSettings,
     /// Indexed by [`BrokerIndex`]; `None` if the broker is not registered.
     brokers: Vec<Option<BrokerState>>,
@@ -120,7 +120,7 @@ impl BrokerTransition {
 
 impl KraftController {
     /// Returns a controller without brokers or topics.
-    pub fn new(rules: ControllerRules, settings: ControllerSettings) -> KraftController {
+    pub fn new(rules: KraftRules, settings: ControllerSettings) -> KraftController {
         KraftController {
             rules,
             settings,
@@ -142,7 +142,7 @@ impl KraftController {
     }
 
     /// Returns the rules that the controller was created with.
-    pub fn rules(&self) -> &ControllerRules {
+    pub fn rules(&self) -> &KraftRules {
         &self.rules
     }
 

@@ -51,7 +51,7 @@ pub enum SessionRule {
 
 /// The rules in which KRaft controllers of different versions differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ControllerRules {
+pub struct KraftRules {
     /// Eligible leader replicas (KIP-966).
     pub eligible_leader_replicas: bool,
     /// Which memberships a broker loses when it registers again.
@@ -101,10 +101,10 @@ pub struct ControllerRules {
     pub failover_drops_sessions: bool,
 }
 
-impl ControllerRules {
+impl KraftRules {
     /// Returns the rules of a release from 3.3 on, or `None` if it is unknown. They assume the
     /// latest patch release and a new cluster with that release's metadata version.
-    pub const fn of(major: u8, minor: u8) -> Option<ControllerRules> {
+    pub const fn of(major: u8, minor: u8) -> Option<KraftRules> {
         Some(match (major, minor) {
             (3, 3 | 4) => V3_3,
             (3, 5) => V3_5,
@@ -120,7 +120,7 @@ impl ControllerRules {
     }
 }
 
-const V3_3: ControllerRules = ControllerRules {
+const V3_3: KraftRules = KraftRules {
     eligible_leader_replicas: false,
     restart: RestartRule::KeepsMembership,
     elects_dead_last_known_leader: false,
@@ -142,27 +142,27 @@ const V3_3: ControllerRules = ControllerRules {
     failover_drops_sessions: false,
 };
 
-const V3_5: ControllerRules = ControllerRules {
+const V3_5: KraftRules = KraftRules {
     alter_partition_version: 3,
     ..V3_3
 };
 
-const V3_6: ControllerRules = ControllerRules {
+const V3_6: KraftRules = KraftRules {
     shrink: ShrinkRule::KeepsEpoch,
     ..V3_5
 };
 
-const V3_7: ControllerRules = ControllerRules {
+const V3_7: KraftRules = KraftRules {
     registration_change_forgets_offset: true,
     ..V3_6
 };
 
-const V3_8: ControllerRules = ControllerRules {
+const V3_8: KraftRules = KraftRules {
     reassignment: ReassignmentRule::AllThatStay,
     ..V3_7
 };
 
-const V3_9: ControllerRules = ControllerRules {
+const V3_9: KraftRules = KraftRules {
     unclean_election_setting: true,
     elects_dead_last_known_leader: true,
     removed_replicas_stay_eligible: true,
@@ -170,7 +170,7 @@ const V3_9: ControllerRules = ControllerRules {
     ..V3_8
 };
 
-const V4_0: ControllerRules = ControllerRules {
+const V4_0: KraftRules = KraftRules {
     restart: RestartRule::ByPreviousEpoch,
     min_isr_change_clears_elr: true,
     clears_elr_below_min_isr: true,
@@ -179,14 +179,14 @@ const V4_0: ControllerRules = ControllerRules {
 };
 
 /// From 4.1.1 on. In 4.1.0 the last known leader was still stored as in 4.0.
-const V4_1: ControllerRules = ControllerRules {
+const V4_1: KraftRules = KraftRules {
     eligible_leader_replicas: true,
     elects_dead_last_known_leader: false,
     keeps_last_known_leader: true,
     ..V4_0
 };
 
-const V4_3: ControllerRules = ControllerRules {
+const V4_3: KraftRules = KraftRules {
     reassignment: ReassignmentRule::AddedUnlessFewer,
     ..V4_1
 };

@@ -70,7 +70,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-fn released_rules() -> impl Strategy<Value = ControllerRules> {
+fn released_rules() -> impl Strategy<Value = KraftRules> {
     let versions = [
         (3, 3),
         (3, 5),
@@ -84,7 +84,7 @@ fn released_rules() -> impl Strategy<Value = ControllerRules> {
     ];
     select(
         versions
-            .map(|(major, minor)| ControllerRules::of(major, minor).unwrap())
+            .map(|(major, minor)| KraftRules::of(major, minor).unwrap())
             .to_vec(),
     )
 }
@@ -99,7 +99,7 @@ struct Cluster {
 impl Cluster {
     /// Starts all brokers. Partitions 0 and 1 are on brokers 0 to 2, partition 2 is on broker 0, and
     /// partition 3 is on brokers 1 and 2.
-    fn new(rules: ControllerRules) -> Cluster {
+    fn new(rules: KraftRules) -> Cluster {
         let controller = KraftController::new(rules, ControllerSettings::default());
         let mut cluster = Cluster {
             controller,
@@ -218,7 +218,7 @@ impl Cluster {
                     })
                     .collect();
 
-                let change = IsrChange {
+                let change = AlterPartitionData {
                     version: 3,
                     sender,
                     sender_epoch: sender_state.epoch,
@@ -378,7 +378,7 @@ fn fencings(changes: &[(i64, MetadataChange)]) -> Vec<(i64, u16)> {
 
 #[test]
 fn sessions_end_on_time_up_to_3_9() {
-    let mut cluster = Cluster::new(ControllerRules::of(3, 9).unwrap());
+    let mut cluster = Cluster::new(KraftRules::of(3, 9).unwrap());
     cluster.now_ms = 1_000;
     (2..BROKERS).for_each(|broker| cluster.keep_alive(broker));
     assert_eq!(
@@ -389,7 +389,7 @@ fn sessions_end_on_time_up_to_3_9() {
 
 #[test]
 fn sessions_are_checked_periodically_from_4_0_on() {
-    let mut cluster = Cluster::new(ControllerRules::of(4, 0).unwrap());
+    let mut cluster = Cluster::new(KraftRules::of(4, 0).unwrap());
     cluster.controller.run_tasks(TimeMs(100));
     cluster.now_ms = 1_000;
     (2..BROKERS).for_each(|broker| cluster.keep_alive(broker));
@@ -403,7 +403,7 @@ fn sessions_are_checked_periodically_from_4_0_on() {
 #[test]
 fn leaders_return_after_five_minutes() {
     for ((major, minor), expected_ms) in [((3, 9), 307_000), ((4, 0), 300_000)] {
-        let mut cluster = Cluster::new(ControllerRules::of(major, minor).unwrap());
+        let mut cluster = Cluster::new(KraftRules::of(major, minor).unwrap());
         cluster.controller.run_tasks(TimeMs(0));
         cluster.controller.settings.session_timeout_ms = TimeMs(1_000_000);
         cluster.now_ms = 7_000;
@@ -435,7 +435,7 @@ fn leaders_return_after_five_minutes() {
 #[test]
 fn unclean_elections_follow_a_changed_setting() {
     let leaderless = |(major, minor): (u8, u8)| {
-        let mut cluster = Cluster::new(ControllerRules::of(major, minor).unwrap());
+        let mut cluster = Cluster::new(KraftRules::of(major, minor).unwrap());
         cluster.controller.settings.session_timeout_ms = TimeMs(1_000_000);
         for broker in [0, 1, 2] {
             cluster.fence(broker);
@@ -466,9 +466,9 @@ fn a_shrink_raises_the_leader_epoch_only_with_old_metadata() {
         (ShrinkRule::RaisesEpochIfWanted, 1),
         (ShrinkRule::KeepsEpoch, 0),
     ] {
-        let rules = ControllerRules {
+        let rules = KraftRules {
             shrink,
-            ..ControllerRules::of(3, 9).unwrap()
+            ..KraftRules::of(3, 9).unwrap()
         };
         let mut cluster = Cluster::new(rules);
         cluster.apply(&Op::AlterPartition {
@@ -486,7 +486,7 @@ fn a_shrink_raises_the_leader_epoch_only_with_old_metadata() {
 
 #[test]
 fn the_last_known_leader_is_kept_while_there_is_none() {
-    let mut cluster = Cluster::new(ControllerRules::of(4, 1).unwrap());
+    let mut cluster = Cluster::new(KraftRules::of(4, 1).unwrap());
     cluster.apply(&Op::Reassign(0, vec![0, 1, 2, 3]));
     (0..BROKERS).for_each(|broker| cluster.fence(broker));
     let last_known = cluster.partitions()[0].last_known_leader;
@@ -501,7 +501,7 @@ fn the_last_known_leader_is_kept_while_there_is_none() {
 
 /// Returns a controller with one partition on brokers 0 to 2. Broker 2 is fenced.
 fn with_partition(
-    rules: ControllerRules,
+    rules: KraftRules,
     leader: Option<u16>,
     isr: &[u16],
     elr: &[u16],
@@ -559,14 +559,14 @@ fn a_broken_partition_is_reported() {
     use Property::*;
     for case @ (minor, leader, isr, elr, broken) in [
         (1, Some(0), &[1][..], &[][..], Some(IsrContainsLeader)),
-        (1, Some(0), &[0, 1], &[1], Some(IsrAndElrDisjoint)),
+        (1, Some(0), &[0, 1], &[1], Some(IsrAndElrApart)),
         (1, None, &[2], &[], Some(FencedNotInIsr)),
         // Without an ELR, the last member of a leaderless partition may be fenced.
         (0, None, &[2], &[], None),
         (0, None, &[1, 2], &[], Some(FencedNotInIsr)),
         (0, Some(2), &[2], &[], Some(FencedNotInIsr)),
     ] {
-        let controller = with_partition(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
+        let controller = with_partition(KraftRules::of(4, minor).unwrap(), leader, isr, elr);
         assert_eq!(
             controller.check(PartitionIndex(0)).first_violation(),
             broken,
@@ -579,7 +579,7 @@ fn a_broken_partition_is_reported() {
 fn a_fenced_member_is_excused_only_while_the_isr_is_that_of_a_cancellation() {
     let partition = PartitionIndex(0);
     let fenced = BrokerIndex(2);
-    let mut controller = with_partition(ControllerRules::of(4, 1).unwrap(), Some(0), &[0], &[]);
+    let mut controller = with_partition(KraftRules::of(4, 1).unwrap(), Some(0), &[0], &[]);
     controller.topics[0].settings.unclean_leader_election = Some(true);
     let mut moving = controller.partitions[0].state.clone();
     moving.adding.extend([0, 1].map(BrokerIndex));
@@ -610,9 +610,9 @@ fn a_fenced_member_is_excused_only_while_the_isr_is_that_of_a_cancellation() {
 
 #[test]
 fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
-    let rules = ControllerRules {
+    let rules = KraftRules {
         fences_by_old_state: true,
-        ..ControllerRules::of(3, 3).unwrap()
+        ..KraftRules::of(3, 3).unwrap()
     };
     let mut controller = with_partition(rules, Some(1), &[0, 1], &[]);
     controller
@@ -631,7 +631,7 @@ fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
 
 #[test]
 fn one_run_of_a_task_elects_at_most_1000_leaders() {
-    let mut controller = with_partition(ControllerRules::of(4, 1).unwrap(), Some(1), &[0, 1], &[]);
+    let mut controller = with_partition(KraftRules::of(4, 1).unwrap(), Some(1), &[0, 1], &[]);
     controller
         .create_topic(
             &[&[1, 0].map(BrokerIndex)[..]; 1_000],
@@ -657,7 +657,7 @@ fn one_run_of_a_task_elects_at_most_1000_leaders() {
 
 #[test]
 fn a_deleted_topic_is_no_longer_reassigned() {
-    let mut controller = Cluster::new(ControllerRules::of(4, 1).unwrap()).controller;
+    let mut controller = Cluster::new(KraftRules::of(4, 1).unwrap()).controller;
     controller
         .reassign(PartitionIndex(0), &[BrokerIndex(3)])
         .unwrap();
@@ -669,9 +669,9 @@ fn a_deleted_topic_is_no_longer_reassigned() {
 #[test]
 fn from_4_1_on_an_unclean_election_ignores_an_unknown_last_leader() {
     for (minor, elects) in [(0, false), (1, true)] {
-        let rules = ControllerRules {
+        let rules = KraftRules {
             eligible_leader_replicas: true,
-            ..ControllerRules::of(4, minor).unwrap()
+            ..KraftRules::of(4, minor).unwrap()
         };
         let mut controller = with_partition(rules, None, &[], &[]);
         controller.partitions[0].state.last_known_leader = LastKnownLeader::Nobody;
@@ -690,9 +690,9 @@ fn from_4_1_on_an_unclean_election_ignores_an_unknown_last_leader() {
 #[test]
 fn a_cancelled_reassignment_leaves_the_added_replica_in_the_elr_unless_that_is_fixed() {
     for (stays_eligible, elr) in [(true, &[BrokerIndex(3)][..]), (false, &[])] {
-        let mut cluster = Cluster::new(ControllerRules {
+        let mut cluster = Cluster::new(KraftRules {
             removed_replicas_stay_eligible: stays_eligible,
-            ..ControllerRules::of(4, 2).unwrap()
+            ..KraftRules::of(4, 2).unwrap()
         });
         // Brokers 1 and 2 are out of sync, so the reassignment does not complete when broker 3 joins.
         let alter = |isr| Op::AlterPartition { partition: 0, isr };
@@ -713,9 +713,9 @@ fn a_cancelled_reassignment_leaves_the_added_replica_in_the_elr_unless_that_is_f
 /// Returns a cluster in which a cancellation has removed broker 3, the last leader of partition 3.
 /// Only the fenced broker 1 is in that ISR.
 fn with_removed_last_leader(tries_removed_last_leader: bool) -> Cluster {
-    let mut cluster = Cluster::new(ControllerRules {
+    let mut cluster = Cluster::new(KraftRules {
         tries_removed_last_leader,
-        ..ControllerRules::of(4, 4).unwrap()
+        ..KraftRules::of(4, 4).unwrap()
     });
     let unclean = TopicSetting::UncleanLeaderElection(Some(true));
     cluster.controller.change_setting(None, unclean);
@@ -762,9 +762,9 @@ fn a_removed_last_leader_cannot_be_unfenced_unless_that_is_fixed() {
 fn a_dropped_replica_counts_as_an_original_one_also_with_the_fix() {
     // Partition 3 is on brokers 1 and 2.
     let replicas_after = |keeps_replaced_lists, last: &Op| {
-        let mut cluster = Cluster::new(ControllerRules {
+        let mut cluster = Cluster::new(KraftRules {
             keeps_replaced_lists,
-            ..ControllerRules::of(4, 4).unwrap()
+            ..KraftRules::of(4, 4).unwrap()
         });
         cluster.apply(&Op::Reassign(3, vec![1, 3]));
         cluster.apply(&Op::Reassign(3, vec![1, 4]));
@@ -799,7 +799,7 @@ fn brokers(indexes: &[u16]) -> BrokerList {
 #[test]
 fn an_offline_partition_with_an_active_candidate_is_reported() {
     let partition = PartitionIndex(0);
-    let mut cluster = Cluster::new(ControllerRules::of(4, 3).unwrap());
+    let mut cluster = Cluster::new(KraftRules::of(4, 3).unwrap());
     cluster.fence(0);
     cluster.heartbeat(1, false, true);
     let controller = &mut cluster.controller;
@@ -835,7 +835,7 @@ fn an_offline_partition_with_an_active_candidate_is_reported() {
 #[test]
 fn an_open_reassignment_that_meets_the_condition_of_its_version_is_reported() {
     let judge = |(major, minor): (u8, u8), leader: u16, isr: &[u16]| {
-        let cluster = Cluster::new(ControllerRules::of(major, minor).unwrap());
+        let cluster = Cluster::new(KraftRules::of(major, minor).unwrap());
         let open = PartitionState {
             leader: Some(BrokerIndex(leader)),
             replicas: brokers(&[0, 1, 3, 2]),
@@ -859,7 +859,7 @@ fn an_open_reassignment_that_meets_the_condition_of_its_version_is_reported() {
 
 #[test]
 fn a_shutdown_may_wait_for_the_active_brokers_but_not_for_a_fenced_one() {
-    let mut cluster = Cluster::new(ControllerRules::of(4, 3).unwrap());
+    let mut cluster = Cluster::new(KraftRules::of(4, 3).unwrap());
     cluster.fence(4);
     let broker = BrokerIndex(0);
     let request = BrokerHeartbeat {

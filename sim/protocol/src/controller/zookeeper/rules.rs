@@ -8,7 +8,7 @@ const LOGGED_PER_WRITE: u64 = 1_040;
 
 /// The rules in which ZooKeeper controllers of different versions differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ControllerRules {
+pub struct ZooKeeperRules {
     /// The version of AlterPartition requests (KIP-497). `None` up to 2.6, where leaders write their
     /// ISR to ZooKeeper themselves.
     pub(crate) alter_partition_version: Option<u8>,
@@ -46,7 +46,7 @@ pub struct ControllerRules {
     pub(crate) balances_by_cached_isr: bool,
 }
 
-impl ControllerRules {
+impl ZooKeeperRules {
     /// Returns the time for one election in a cluster with this many partitions. `write` is the time for
     /// one write to ZooKeeper.
     pub fn election_time(&self, write: SimDuration, partitions: usize) -> SimDuration {
@@ -55,11 +55,11 @@ impl ControllerRules {
     }
 
     /// Returns the rules of a version, such as `(0, 10)` for 0.10.0 or `(3, 9)`.
-    pub(crate) const fn of(major: u8, minor: u8) -> ControllerRules {
+    pub(crate) const fn of(major: u8, minor: u8) -> ZooKeeperRules {
         // 2.6 becomes 206, and 0.10 becomes 10.
         let version = 100 * major as u32 + minor as u32;
 
-        ControllerRules {
+        ZooKeeperRules {
             alter_partition_version: match version {
                 0..=206 => None,
                 207..=301 => Some(0),

@@ -35,7 +35,7 @@ fn controller_with((major, minor): (u8, u8), elections: Elections) -> ZooKeeperC
         session_timeout_ms: TimeMs(6_000),
         ..ControllerSettings::default()
     };
-    let mut controller = ZooKeeperController::new(ControllerRules::of(major, minor), settings);
+    let mut controller = ZooKeeperController::new(ZooKeeperRules::of(major, minor), settings);
 
     for broker in 0..3 {
         register(&mut controller, 0, broker, 0).unwrap();
@@ -116,7 +116,7 @@ fn alter(
             epoch: None,
         })
         .collect();
-    let change = IsrChange {
+    let change = AlterPartitionData {
         version: controller.rules.alter_partition_version.unwrap_or(0),
         sender: BrokerIndex(leader),
         sender_epoch: controller.brokers[usize::from(leader)].epoch,
@@ -481,7 +481,7 @@ fn version_3_of_alter_partition_checks_broker_epochs() {
         (3, Some(1), None),
         (3, None, None),
     ] {
-        let change = IsrChange {
+        let change = AlterPartitionData {
             version,
             sender: BrokerIndex(0),
             sender_epoch: 1,
@@ -586,7 +586,7 @@ fn removed_replicas_leave_the_assignment_before_the_isr() {
 
 #[test]
 fn rules_change_in_the_versions_that_introduced_them() {
-    let of = ControllerRules::of;
+    let of = ZooKeeperRules::of;
     assert!(of(0, 8).waits_for_old_session && !of(0, 9).waits_for_old_session);
     assert!(!of(2, 3).replaces_reassignments && of(2, 4).replaces_reassignments);
     assert!(!of(2, 5).balances_by_cached_isr && of(2, 6).balances_by_cached_isr);

@@ -5,7 +5,7 @@
 
 use super::{Replica, Replicas};
 use crate::leader::checks::{check_step, has_min_isr, high_watermark_advances};
-use crate::log::TermId;
+use crate::log::StintId;
 use crate::node::{ConnectionId, Context, ReplicaIndex, Symptom};
 use crate::properties::{Checked, Property};
 use crate::quota::ThrottleSide;
@@ -99,12 +99,12 @@ impl Replica {
 
     /// Checks `truncation-keeps-prefix` after a follower has truncated: it must keep the records that the leader has too.
     ///
-    /// The follower's log before the truncation and the leader's log are each given by their last term and their end
+    /// The follower's log before the truncation and the leader's log are each given by their last stint and their end
     /// offset. `symptom` says why the truncation can be wrong.
     pub(super) fn verify_truncation(
         &self,
-        (old_term, old_end): (TermId, Offset),
-        (leader_term, leader_end): (TermId, Offset),
+        (old_stint, old_end): (StintId, Offset),
+        (leader_stint, leader_end): (StintId, Offset),
         symptom: Option<Symptom>,
         cx: &mut Context<'_>,
     ) {
@@ -115,7 +115,7 @@ impl Replica {
 
         let common_end = old_end.min(leader_end);
         let history = &cx.arena.records.history;
-        let difference = history.difference(old_term, leader_term, common_end);
+        let difference = history.difference(old_stint, leader_stint, common_end);
         let shared_end = difference.map_or(common_end, |offsets| offsets.start);
 
         let checked = Checked::of(Property::TruncationKeepsPrefix, new_end >= shared_end);
@@ -140,7 +140,7 @@ impl Replica {
 
         let end = self.state.log_end_offset();
         if let Some(holds) =
-            segments.keeps_recent(self.term, end, old_start..new_start, clock, records)
+            segments.keeps_recent(self.stint, end, old_start..new_start, clock, records)
         {
             let checked = Checked::of(Property::RetentionKeepsRecent, holds);
             cx.report(self.partition, checked);

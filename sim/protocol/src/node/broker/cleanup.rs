@@ -108,7 +108,7 @@ impl Replica {
         let end = start + Offset::from(batch.records);
         let dated = DatedBatch {
             span: Span {
-                term: self.term,
+                stint: self.stint,
                 start,
                 end,
             },
@@ -173,10 +173,10 @@ impl Replica {
         }
 
         if !deleted.is_empty() {
-            for run in records.history.runs(self.term, deleted.end) {
+            for run in records.history.runs(self.stint, deleted.end) {
                 segments.youngest.forget(run);
             }
-            for span in records.history.spans(self.term, deleted) {
+            for span in records.history.spans(self.stint, deleted) {
                 cx.emit(NodeEvent::Expired(partition, span));
             }
         }

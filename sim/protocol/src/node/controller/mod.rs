@@ -21,8 +21,8 @@ use super::{
 };
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse,
-    IsrChange, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord, SessionRule,
+    AlterPartitionData, BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError,
+    HeartbeatResponse, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord, SessionRule,
     TopicSetting,
 };
 use crate::controller::{
@@ -63,7 +63,7 @@ pub struct ControllerNode {
     /// When the timer for the controller's next background tasks fires.
     tasks_at: Option<SimTime>,
     /// Why no controller is active; `None` while one is.
-    outage: Option<Outage>,
+    outage: Option<ControllerDowntime>,
     /// When a paused controller is replaced.
     replaced_at: Option<SimTime>,
     /// A paused controller was replaced and has not resumed yet.
@@ -109,7 +109,7 @@ pub struct IsrWrite {
 
 /// The reason why no controller is active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Outage {
+enum ControllerDowntime {
     Paused,
     Dead,
     /// With ZooKeeper the controller runs in a broker, and no broker is running.
@@ -233,7 +233,7 @@ impl ControllerNode {
             {
                 return inbox.push((broker, message));
             }
-            _ if self.outage == Some(Outage::Paused) && !is_for_zookeeper => {
+            _ if self.outage == Some(ControllerDowntime::Paused) && !is_for_zookeeper => {
                 return self.inbox.push((broker, message));
             }
             _ => {}
@@ -316,7 +316,7 @@ impl ControllerNode {
         subscriber.is_registered |= subscriber.process == process;
 
         // With ZooKeeper, the first broker that returns runs the controller.
-        if self.outage == Some(Outage::NoBroker) {
+        if self.outage == Some(ControllerDowntime::NoBroker) {
             self.outage = None;
             self.tasks_at = None;
             self.state.fail_over(now_ms);
@@ -397,7 +397,7 @@ impl ControllerNode {
     /// Handles a [`Timer::Controller`]: runs the tasks that are due, or replaces a paused controller.
     pub fn on_timer(&mut self, cx: &mut Context<'_>) {
         if self.replaced_at == Some(cx.now) && self.outage.is_some() {
-            self.outage = Some(Outage::Dead);
+            self.outage = Some(ControllerDowntime::Dead);
             self.was_replaced = true;
             let stale = cx.has(Defect::Kafka14154).then(|| ReplacedController {
                 state: Box::new(self.state.clone()),
@@ -434,7 +434,7 @@ impl ControllerNode {
                 .iter()
                 .any(|subscriber| subscriber.is_registered)
         {
-            self.outage.get_or_insert(Outage::NoBroker);
+            self.outage.get_or_insert(ControllerDowntime::NoBroker);
         }
     }
 
@@ -484,7 +484,7 @@ impl ControllerNode {
         };
         let isr: SmallVec<[IsrMember; REPLICAS_MAX]> = isr.iter().map(member).collect();
 
-        let altered = controller.alter_partition(&IsrChange {
+        let altered = controller.alter_partition(&AlterPartitionData {
             // A direct write to ZooKeeper has no version. Like version 0, it has no check of the members.
             version: config
                 .profile
@@ -612,8 +612,8 @@ impl ControllerNode {
         }
 
         self.outage = Some(match how {
-            ControllerStop::Pause => Outage::Paused,
-            ControllerStop::Kill => Outage::Dead,
+            ControllerStop::Pause => ControllerDowntime::Paused,
+            ControllerStop::Kill => ControllerDowntime::Dead,
         });
         if cx.has_zookeeper() && how == ControllerStop::Pause {
             let at = cx.now + cx.config.session_timeout();
@@ -635,7 +635,7 @@ impl ControllerNode {
         &mut self,
         is_cut_off: impl Fn(BrokerIndex) -> bool,
     ) -> Vec<(BrokerIndex, Message)> {
-        self.outage = Some(Outage::Dead);
+        self.outage = Some(ControllerDowntime::Dead);
         self.inbox
             .retain(|(broker, message)| message.generation == self.subscribers[*broker].process);
         self.inbox
@@ -665,7 +665,7 @@ impl ControllerNode {
         self.replaced_at = None;
         self.resume_replaced(cx);
         match self.outage.take() {
-            Some(Outage::Dead) => {
+            Some(ControllerDowntime::Dead) => {
                 self.state.fail_over(TimeMs::from(cx.now));
                 cx.emit(NodeEvent::FailedOver);
             }

@@ -10,11 +10,11 @@ use crate::engine::SimTime;
 use crate::event::reader::MirrorEvent;
 use crate::spec::Node;
 use isrlab_protocol::Offset;
-use isrlab_protocol::mirror::{MirrorFormula, Reading};
+use isrlab_protocol::mirror::{MirrorFormula, OffsetReading};
 
 /// Returns an end offset together with the time at which it was read.
-pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
-    Reading {
+pub(super) fn reading(offset: Offset, at: SimTime) -> OffsetReading {
+    OffsetReading {
         offset,
         at: at.into(),
     }
@@ -26,7 +26,7 @@ impl MirrorPartition {
     pub(super) fn take_poll(
         &mut self,
         end: Offset,
-        log_end: Reading,
+        log_end: OffsetReading,
         clients: &mut MirrorClients<'_>,
     ) {
         let records = (self.task.position()..end).filter(|&offset| !self.gaps.contains(offset));
@@ -68,7 +68,7 @@ impl MirrorPartition {
         &self,
         client: Option<&Node>,
         clients: &MirrorClients<'_>,
-    ) -> Option<Reading> {
+    ) -> Option<OffsetReading> {
         let view = clients.cx.view();
         let (leader, log) = view.latest_leader(self.source);
         let responds = view.serves_as_leader(leader)
@@ -85,7 +85,7 @@ impl MirrorPartition {
     /// Passes an end offset to the formula that requested it.
     pub(crate) fn on_sampled(
         &mut self,
-        end: Reading,
+        end: OffsetReading,
         formula: MirrorFormula,
         clients: &mut MirrorClients<'_>,
     ) {

@@ -21,7 +21,7 @@ use crate::spec::{Gaps, MirrorSpec};
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
 use isrlab_protocol::node::PollResult;
-use isrlab_protocol::{Offset, TermId, TimeMs, UNKNOWN_OFFSET};
+use isrlab_protocol::{Offset, StintId, TimeMs, UNKNOWN_OFFSET};
 
 /// The state of copying one source partition to its target.
 #[derive(Clone, Debug)]
@@ -132,7 +132,7 @@ impl MirrorPartition {
         read_at: SimTime,
         clients: &mut MirrorClients<'_>,
     ) -> bool {
-        let PollResult { offsets, term, .. } = polled;
+        let PollResult { offsets, stint, .. } = polled;
         self.take_empty_poll(clients);
         self.is_idle = false;
 
@@ -148,10 +148,10 @@ impl MirrorPartition {
         self.take_poll(offsets.end - self.source_base, log_end, clients);
 
         let history = &clients.cx.arena.records.history;
-        for span in history.spans(term, offsets.clone()) {
+        for span in history.spans(stint, offsets.clone()) {
             self.forward(span, clients);
         }
-        self.send(term, offsets, clients);
+        self.send(stint, offsets, clients);
         false
     }
 
@@ -207,9 +207,9 @@ impl MirrorPartition {
     }
 
     /// Passes the records at these simulated offsets to the producer, each with its own size.
-    fn send(&self, term: TermId, mut offsets: Range<Offset>, clients: &mut MirrorClients<'_>) {
+    fn send(&self, stint: StintId, mut offsets: Range<Offset>, clients: &mut MirrorClients<'_>) {
         while !offsets.is_empty() {
-            let (end, bytes) = clients.cx.arena.records.equal_sizes(term, offsets.clone());
+            let (end, bytes) = clients.cx.arena.records.equal_sizes(stint, offsets.clone());
             let records = self
                 .gaps
                 .records_in(offsets.start - self.source_base..end - self.source_base);

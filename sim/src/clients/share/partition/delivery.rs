@@ -42,7 +42,7 @@ impl Partition {
 
     /// Returns the size of the records at these offsets in the leader's log.
     pub(crate) fn bytes(&self, offsets: Range<Offset>, cx: &ClientContext<'_>) -> u64 {
-        let (_, bytes) = cx.arena.records.fit(self.log.term, offsets, u64::MAX);
+        let (_, bytes) = cx.arena.records.fit(self.log.stint, offsets, u64::MAX);
         bytes
     }
 
@@ -73,15 +73,15 @@ impl Partition {
         let log = self.log;
         let records = &cx.arena.records;
         let end = log.high_watermark;
-        let (count, _) = records.fit(log.term, from..end, max_bytes);
+        let (count, _) = records.fit(log.stint, from..end, max_bytes);
         if count == 0 && response.bytes > 0 {
             return;
         }
 
         // The leader reads whole batches, and at least one.
-        let batch_last = |offset| records.batch(log.term, offset, end).end - 1;
+        let batch_last = |offset| records.batch(log.stint, offset, end).end - 1;
         let last_read = batch_last(from + count.max(1) - 1);
-        let fetched = OffsetRange::new(records.batch(log.term, from, end).start, last_read);
+        let fetched = OffsetRange::new(records.batch(log.stint, from, end).start, last_read);
         let max_records = self.records_left(response);
         let acquired =
             self.leader
@@ -109,7 +109,7 @@ impl Partition {
                 first: locked.range.first,
                 last: locked.range.last,
                 delivery_count: locked.delivery_count,
-                term: log.term,
+                stint: log.stint,
                 high_watermark: end,
             }));
 

@@ -4,7 +4,7 @@
 //! - The *share coordinator* persists that state. A *write* sends it there, and a new leader reads it back.
 //! - The *group coordinator* computes the lag from two reads: the persisted summary, and then the log's end offset.
 //!
-//! The messages between the three are [`Step`]s in a timer queue, and do not use the simulated network.
+//! The messages between the three are [`ShareStep`]s in a timer queue, and do not use the simulated network.
 //! Brokers do not notify the group of new leaders. [`Partition::refresh_leader`] looks for a new one before each step.
 
 mod delivery;
@@ -29,11 +29,11 @@ use isrlab_protocol::share::{
     MemberId, PersisterError, Resolution, SharePartition, ShareState, StateSummary, StateWrite,
     UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
-use isrlab_protocol::{Offset, TermId};
+use isrlab_protocol::{Offset, StintId};
 
 /// A pending step of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Step {
+enum ShareStep {
     /// A write is due at the share coordinator. `failure` is the fault that was active when it was sent.
     WriteArrives {
         write: StateWrite,
@@ -61,18 +61,18 @@ enum Step {
     Alter(Offset),
 }
 
-impl Step {
+impl ShareStep {
     /// Returns the name of the step in traces.
     fn name(&self) -> &'static str {
         match self {
-            Step::WriteArrives { .. } => "write-arrives",
-            Step::WriteResponse { .. } => "write-answered",
-            Step::LockCheck => "lock-timeout-check",
-            Step::FirstRead => "first-reading",
-            Step::SecondRead { .. } => "second-reading",
-            Step::FailOver => "fail-over",
-            Step::MoveLogStart(_) => "log-start-moves",
-            Step::Alter(_) => "offset-altered",
+            ShareStep::WriteArrives { .. } => "write-arrives",
+            ShareStep::WriteResponse { .. } => "write-answered",
+            ShareStep::LockCheck => "lock-timeout-check",
+            ShareStep::FirstRead => "first-reading",
+            ShareStep::SecondRead { .. } => "second-reading",
+            ShareStep::FailOver => "fail-over",
+            ShareStep::MoveLogStart(_) => "log-start-moves",
+            ShareStep::Alter(_) => "offset-altered",
         }
     }
 }
@@ -80,7 +80,7 @@ impl Step {
 /// The log of a partition's leader.
 #[derive(Clone, Copy, Debug)]
 struct Log {
-    term: TermId,
+    stint: StintId,
     start: Offset,
     high_watermark: Offset,
 }
@@ -121,7 +121,7 @@ pub(super) struct Partition {
     id: ReaderPartition,
     spec: Arc<ShareGroupSpec>,
     pub index: PartitionIndex,
-    timers: TimerQueue<Step>,
+    timers: TimerQueue<ShareStep>,
     /// The leader's in-memory state of the records.
     leader: SharePartition,
     leader_epoch: i32,
@@ -197,7 +197,7 @@ impl Partition {
             },
             persisted,
             log: Log {
-                term: TermId::EMPTY,
+                stint: StintId::EMPTY,
                 start: 0,
                 high_watermark: 0,
             },
@@ -215,15 +215,15 @@ impl Partition {
         };
         partition.take_over(cx);
 
-        partition.timers.add(describe_at, Step::FirstRead);
+        partition.timers.add(describe_at, ShareStep::FirstRead);
         for &at in &spec.fail_overs {
-            partition.timers.add(at, Step::FailOver);
+            partition.timers.add(at, ShareStep::FailOver);
         }
         for &(at, offset) in &spec.log_starts {
-            partition.timers.add(at, Step::MoveLogStart(offset));
+            partition.timers.add(at, ShareStep::MoveLogStart(offset));
         }
         for &(at, offset) in &spec.alterations {
-            partition.timers.add(at, Step::Alter(offset));
+            partition.timers.add(at, ShareStep::Alter(offset));
         }
         partition.schedule_steps(cx);
         partition
@@ -302,7 +302,7 @@ impl Partition {
                 incarnation: broker.incarnation(),
             };
             self.set_leader(process, replica, replica.log().high_watermark, cx);
-        } else if replica.term() == self.log.term && end > self.log.high_watermark {
+        } else if replica.stint() == self.log.stint && end > self.log.high_watermark {
             // It committed more records before it stopped.
             self.set_leader(self.led_by, replica, end, cx);
         }
@@ -317,14 +317,14 @@ impl Partition {
         high_watermark: Offset,
         cx: &mut ClientContext<'_>,
     ) {
-        // A log with another last term may lack records that the group has seen as committed.
-        if leader.term() != self.log.term {
+        // A log with another last stint may lack records that the group has seen as committed.
+        if leader.stint() != self.log.stint {
             let end = self.log.high_watermark.min(leader.log().log_end_offset);
-            let difference = cx
-                .arena
-                .records
-                .history
-                .difference(self.log.term, leader.term(), end);
+            let difference =
+                cx.arena
+                    .records
+                    .history
+                    .difference(self.log.stint, leader.stint(), end);
             let kept = difference.map_or(end, |offsets| offsets.start);
             if kept < self.log.high_watermark {
                 self.emit(SharePartitionEvent::Truncated(kept), cx);
@@ -334,7 +334,7 @@ impl Partition {
 
         let old_log_start = self.log_start();
         self.log = Log {
-            term: leader.term(),
+            stint: leader.stint(),
             start: leader.log_start_offset(),
             high_watermark,
         };
@@ -424,8 +424,8 @@ impl Partition {
             .filter(|&broker| !cx.environment.machines[broker].is_paused());
         let step = self.timers.next()?;
         let is_possible = match step {
-            Step::LockCheck => leader.is_some(),
-            Step::FirstRead | Step::SecondRead { .. } => {
+            ShareStep::LockCheck => leader.is_some(),
+            ShareStep::FirstRead | ShareStep::SecondRead { .. } => {
                 leader.is_some_and(|broker| Self::coordinator_reaches(broker, cx))
             }
             _ => true,
@@ -461,44 +461,44 @@ impl Partition {
         }
     }
 
-    fn step(&mut self, step: Step, cx: &mut ClientContext<'_>) {
+    fn step(&mut self, step: ShareStep, cx: &mut ClientContext<'_>) {
         let now = cx.now;
         match step {
-            Step::WriteArrives { write, failure } => {
+            ShareStep::WriteArrives { write, failure } => {
                 let error = self.deliver(&write, failure);
                 self.timers.add(
                     now + self.spec.write_latency,
-                    Step::WriteResponse { write, error },
+                    ShareStep::WriteResponse { write, error },
                 );
             }
-            Step::WriteResponse { write, error } => self.complete_write(&write, error, cx),
-            Step::LockCheck => self.expire_locks(cx),
+            ShareStep::WriteResponse { write, error } => self.complete_write(&write, error, cx),
+            ShareStep::LockCheck => self.expire_locks(cx),
 
-            Step::FirstRead => {
+            ShareStep::FirstRead => {
                 self.emit(SharePartitionEvent::SummaryRead, cx);
                 self.timers.add(
                     now + self.spec.describe_gap,
-                    Step::SecondRead {
+                    ShareStep::SecondRead {
                         read_at: now,
                         summary: self.summary(),
                     },
                 );
             }
-            Step::SecondRead { read_at, summary } => {
+            ShareStep::SecondRead { read_at, summary } => {
                 self.describe(summary, cx);
                 // The second read may have waited for a leader.
                 self.timers.add(
                     now.max(read_at + self.spec.describe_interval),
-                    Step::FirstRead,
+                    ShareStep::FirstRead,
                 );
             }
 
-            Step::FailOver => self.take_over(cx),
-            Step::MoveLogStart(offset) => {
+            ShareStep::FailOver => self.take_over(cx),
+            ShareStep::MoveLogStart(offset) => {
                 self.moved_log_start = self.moved_log_start.max(offset);
                 self.emit(SharePartitionEvent::Moved, cx);
             }
-            Step::Alter(offset) => {
+            ShareStep::Alter(offset) => {
                 self.persisted.alter(offset);
                 if cx.config.profile.defects.contains(Defect::Kafka20034) {
                     self.persisted.forget_count();
@@ -594,7 +594,7 @@ impl Partition {
             .max(cx.now + self.spec.write_latency + extra);
         self.last_write_arrival = arrives;
         self.timers
-            .add(arrives, Step::WriteArrives { write, failure });
+            .add(arrives, ShareStep::WriteArrives { write, failure });
     }
 
     /// Adds a check at the time when the next lock expires, unless one is due by then.
@@ -605,7 +605,7 @@ impl Partition {
         let at = SimTime::from_millis(expiry.as_millis() as u64).max(now);
         if self.lock_check_at.is_none_or(|scheduled| at < scheduled) {
             self.lock_check_at = Some(at);
-            self.timers.add(at, Step::LockCheck);
+            self.timers.add(at, ShareStep::LockCheck);
         }
     }
 
