@@ -348,7 +348,8 @@ impl ParameterValues {
         Some(T::try_from(number).unwrap_or(u8::MAX.into()))
     }
 
-    /// Returns a time in milliseconds, if it was given as a duration. [`ParameterValues::optional`] returns a number of ticks.
+    /// Returns a time in milliseconds, if it was given as a duration. [`ParameterValues::optional`] returns a number of
+    /// ticks.
     pub(crate) fn duration_ms(&self, name: &str) -> Option<i64> {
         match self.arguments(name).last()? {
             Argument::Duration(duration) => Some(duration.as_millis() as i64),

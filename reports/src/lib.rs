@@ -1,6 +1,7 @@
 //! Writes results as tables, figures, documents and traces.
 //!
-//! This crate gets the [`PlanResults`](isrlab_runner::PlanResults) of the runner. It starts a run only to tell its [`story`].
+//! This crate gets the [`PlanResults`](isrlab_runner::PlanResults) of the runner. It starts a run only to tell its
+//! [`story`].
 //!
 //! | module | content |
 //! |---|---|

@@ -1,8 +1,8 @@
 //! `isrlab check`: searches every run of some models, prints the results, and saves counterexamples.
 //! The submodule `explore` shows one of those models in a browser.
 //!
-//! A *cell* is the result for one property of one model. [`FamilyResults::selected_cells`] returns those of `--property`, or
-//! else all, with the most important first.
+//! A *cell* is the result for one property of one model. [`FamilyResults::selected_cells`] returns those of
+//! `--property`, or else all, with the most important first.
 
 mod args;
 mod explore;

@@ -233,8 +233,8 @@ struct Cursor {
     last_election: Option<usize>,
 }
 
-/// The leadership of a partition according to earlier lines. [`LoggedHistory::elect`] compares it with a line that names a
-/// leader, to decide whether there was an election.
+/// The leadership of a partition according to earlier lines. [`LoggedHistory::elect`] compares it with a line that
+/// names a leader, to decide whether there was an election.
 #[derive(Clone, Copy, Default)]
 struct PreviousRoles {
     /// The leader before this line.

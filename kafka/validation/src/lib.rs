@@ -1,8 +1,8 @@
 //! Runs scenarios on real Kafka clusters, for `isrlab reproduce`, and compares them with the simulator.
 //!
-//! [`Build`] finds the jars. [`RealRunPlan`] translates a scenario into Kafka's settings, a load and a schedule of faults.
-//! [`Kafka`] prepares both. [`record`] runs the plan on a local [`RealCluster`], and passes what happened to the
-//! simulator's history checker. [`compare`] needs no Java.
+//! [`Build`] finds the jars. [`RealRunPlan`] translates a scenario into Kafka's settings, a load and a schedule of
+//! faults. [`Kafka`] prepares both. [`record`] runs the plan on a local [`RealCluster`], and passes what happened to
+//! the simulator's history checker. [`compare`] needs no Java.
 //!
 //! The code that runs real brokers is called the *harness*. Before the scenario starts, its clients send records that
 //! do not count: the *warm-up*. Afterwards, [`RequiredEvents`] judges whether the run has tested its scenario.

@@ -1,8 +1,8 @@
 //! The leaders, replicas and ISRs of a real cluster, from the logs of its nodes. Times are milliseconds since 1970.
 //!
 //! With KRaft, the controller logs each change with the fields that differ, as in `isr: [1, 2] -> [1]`. Applying these
-//! lines to the initial state gives every [`RecordedPartitionState`]. The brokers' own lines show when they began to lead.
-//! With ZooKeeper, both come from the history that [`Logs`] has rebuilt.
+//! lines to the initial state gives every [`RecordedPartitionState`]. The brokers' own lines show when they began to
+//! lead. With ZooKeeper, both come from the history that [`Logs`] has rebuilt.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 //!
-//! The harness, which starts real brokers and injects the faults, follows a fixed schedule. So [`RealRunPlan::new`] simulates
-//! the scenario once, and takes from that run when each record is sent and each fault starts. It also renders the
-//! settings of the brokers, topics and clients.
+//! The harness, which starts real brokers and injects the faults, follows a fixed schedule. So [`RealRunPlan::new`]
+//! simulates the scenario once, and takes from that run when each record is sent and each fault starts. It also renders
+//! the settings of the brokers, topics and clients.
 //!
 //! Most of this file consists of checks, which pass a list of unsupported features to [`reject`]. A scenario key that
 //! real brokers merely ignore causes a note ([`RealRunPlan::notes`]) instead of an error.

@@ -1,7 +1,8 @@
 //! A proxy in front of a broker or controller. It delays messages, and never changes or reorders them.
 //!
 //! A node advertises the port of its proxy, so clients and other nodes connect there. The proxy splits each connection
-//! into Kafka's messages, and calls the [`DelayHook`] before it passes one on. It parses a request only to find its sender.
+//! into Kafka's messages, and calls the [`DelayHook`] before it passes one on. It parses a request only to find its
+//! sender.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};

@@ -1,7 +1,8 @@
 //! Judges a real run: its checks, and whether it could have shown the violation that the simulation predicts.
 //!
-//! A real run without a violation proves little if it never got into the dangerous situation. The [`RequiredEvents`] describes
-//! that situation: the faults, and the *steps* (ISR changes and elections) that come before the simulated violation.
+//! A real run without a violation proves little if it never got into the dangerous situation. The [`RequiredEvents`]
+//! describes that situation: the faults, and the *steps* (ISR changes and elections) that come before the simulated
+//! violation.
 //!
 //! For example, every simulation elects broker 2 before it loses records. If the real cluster loses nothing but never
 //! elects broker 2, the run has not passed. It gets a check that is "not tested", which names the missing step.

@@ -1,7 +1,7 @@
 //! The pipeline that all checks share.
 //!
-//! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`CheckRequest`] describes,
-//! searches each, compares the results with the tables in `models/expected`, and returns [`FamilyResults`].
+//! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`CheckRequest`]
+//! describes, searches each, compares the results with the tables in `models/expected`, and returns [`FamilyResults`].
 //!
 //! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
 //! the check, and a *probe* only answers a question. The user changes that with the *gate*: `--require` and `--allow`.
@@ -68,9 +68,9 @@ pub struct CheckRequest {
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
-    /// The properties whose counterexamples are wanted: see [`FamilyResults::selected`]. A violation of such a guarantee
-    /// fails, even if it is stored or excused. Unless all of them are probes, only these properties and the required
-    /// ones are [`Judged`].
+    /// The properties whose counterexamples are wanted: see [`FamilyResults::selected`]. A violation of such a
+    /// guarantee fails, even if it is stored or excused. Unless all of them are probes, only these properties and the
+    /// required ones are [`Judged`].
     pub properties: Vec<String>,
     /// `--require` and `--allow`. A required probe becomes a guarantee.
     pub gate: Gate,

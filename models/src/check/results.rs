@@ -4,9 +4,9 @@
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
 //! must hold.
 //!
-//! [`FamilyResults::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with its
-//! worst cell under each profile and condition. [`FamilyResults::checks`] turns cells into the checks that decide the exit
-//! code. The *gate* applies `--require` and `--allow` to them.
+//! [`FamilyResults::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with
+//! its worst cell under each profile and condition. [`FamilyResults::checks`] turns cells into the checks that decide
+//! the exit code. The *gate* applies `--require` and `--allow` to them.
 //!
 //! # When a violation passes
 //!
@@ -110,7 +110,8 @@ pub struct FamilyResults {
     pub searched: Vec<String>,
     /// The individual results, in display order.
     pub matrix: Vec<PropertyResult>,
-    /// The indices in `matrix` for [`CheckRequest::properties`], or all if that is empty. The most important comes first.
+    /// The indices in `matrix` for [`CheckRequest::properties`], or all if that is empty. The most important comes
+    /// first.
     pub selected: Vec<usize>,
     /// The report of each search.
     pub reports: Vec<Report>,
@@ -443,8 +444,8 @@ impl FamilyResults {
 
     /// Returns the names of the guarantees that were not judged, because `--property` names others.
     ///
-    /// They are in the order of [`FamilyResults::sentences`], whatever their results. The list is empty without `--property`,
-    /// and if that option names only probes.
+    /// They are in the order of [`FamilyResults::sentences`], whatever their results. The list is empty without
+    /// `--property`, and if that option names only probes.
     pub fn unjudged(&self) -> Vec<&str> {
         self.sentences
             .iter()

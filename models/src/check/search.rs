@@ -1,7 +1,8 @@
 //! Runs the searches of a check, with its limits and progress.
 //!
 //! Several searches run side by side. Once fewer searches than threads are left, they share the spare ones.
-//! The calling thread only waits and reports [`SearchProgress`]. All searches share one timeout and the memory of the process.
+//! The calling thread only waits and reports [`SearchProgress`]. All searches share one timeout and the memory of the
+//! process.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -91,7 +92,8 @@ impl<'a> SearchRunner<'a> {
 
     /// Searches the models in parallel.
     ///
-    /// With [`CheckRequest::stops_at_counterexample`], they run one at a time on one thread, and the last ones may get no report.
+    /// With [`CheckRequest::stops_at_counterexample`], they run one at a time on one thread, and the last ones may get
+    /// no report.
     pub(crate) fn run(&mut self, spaces: &[StateSpace], table: &[ExpectedResult]) -> Vec<Report> {
         let request = self.request;
         // A property that the user names must be decided in every search.

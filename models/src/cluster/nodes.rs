@@ -1,7 +1,8 @@
 //! Calls the handlers of the protocol's brokers and controller.
 //!
-//! A *node* is a broker or the controller, and a *handler* is its code for one [`HandlerInput`]. A call runs on a copy of
-//! the node, and returns a [`HandlerOutput`]. If the handler has a race, there is one outcome for each way it can end.
+//! A *node* is a broker or the controller, and a *handler* is its code for one [`HandlerInput`]. A call runs on a copy
+//! of the node, and returns a [`HandlerOutput`]. If the handler has a race, there is one outcome for each way it can
+//! end.
 //!
 //! After a call the node is *normalised*: it resets counters and other values that do not affect its behaviour, so
 //! equivalent states become equal. A node has far fewer states than the cluster, so each call's result is cached.

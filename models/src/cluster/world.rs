@@ -1,7 +1,8 @@
 //! The state of the cluster, and the network that carries one step's messages.
 //!
-//! [`StepInProgress::take`] passes a step to its node. It then delivers or delays each message that follows, until none is due.
-//! A delayed message blocks its [`Lane`], which is one direction of a connection, until a later step delivers it.
+//! [`StepInProgress::take`] passes a step to its node. It then delivers or delays each message that follows, until none
+//! is due. A delayed message blocks its [`Lane`], which is one direction of a connection, until a later step delivers
+//! it.
 //!
 //! One step can run many handlers. The guarantees are checked at the *moment* after each of them, because a later
 //! message in the same step can end a violation. In a set of guarantees, bit N stands for the guarantee at index N.

@@ -276,8 +276,8 @@ const NEW_LEADER_KEEPS_ISR: &Counter = &Counter {
     ..*NEW_LEADER
 };
 
-/// Checks each [`StepInvariant`](super::StepInvariant). Together with [`EARLIER_COMMITS`], this makes it safe to elect any ISR
-/// member. Both must also hold if a removal is late: see [`Setting::delays_removals`].
+/// Checks each [`StepInvariant`](super::StepInvariant). Together with [`EARLIER_COMMITS`], this makes it safe to elect
+/// any ISR member. Both must also hold if a removal is late: see [`Setting::delays_removals`].
 pub const HAS_COMMITTED: &Counter = &Counter {
     info: PropertyInfo::guarantee(
         "has-committed",

@@ -576,7 +576,8 @@ impl<'a> View<'a> {
         )
     }
 
-    /// Tabulates each [`IsrChangeBurst`]: a series of ISR removals, or of ISR additions, that are at most a second apart.
+    /// Tabulates each [`IsrChangeBurst`]: a series of ISR removals, or of ISR additions, that are at most a second
+    /// apart.
     fn together(&self) -> Section {
         let title = "ISR changes that came together (at most 1 s apart), the largest first";
 

@@ -1,7 +1,7 @@
 //! The one result of all commands that do runs, and the steps from which each builds it.
 //!
-//! A *cell* is the runs that differ only in their seed. [`PlanResults`] is built in three steps: the runs of each cell are
-//! added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
+//! A *cell* is the runs that differ only in their seed. [`PlanResults`] is built in three steps: the runs of each cell
+//! are added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
 //! checks of the whole command.
 
 use std::collections::{BTreeMap, BTreeSet};

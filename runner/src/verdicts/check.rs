@@ -155,7 +155,8 @@ pub struct Check {
     /// The list is empty if an operator has requested an unclean election.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowing_settings: Option<Vec<Safeguard>>,
-    /// The changes with which it holds. Only a failed total has them, after [`PlanResults::explain`](crate::PlanResults::explain).
+    /// The changes with which it holds. Only a failed total has them, after
+    /// [`PlanResults::explain`](crate::PlanResults::explain).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Box<Explanation>>,
 }

@@ -2,9 +2,10 @@
 //!
 //! An arrival is a group of records that the application passes to the producer at one time.
 //!
-//! [`ProducerApplication`] chooses a partition for each arrival. The *client* (`client::Producer`) batches, sends and retries
-//! the records. It acts through [`ClientEffects`], which turns its calls into messages, timers and events.
-//! The producer of a mirror has no arrivals. Its task calls [`ProducerApplication::send`], and gets a [`Callback`] for each batch.
+//! [`ProducerApplication`] chooses a partition for each arrival. The *client* (`client::Producer`) batches, sends and
+//! retries the records. It acts through [`ClientEffects`], which turns its calls into messages, timers and events. The
+//! producer of a mirror has no arrivals. Its task calls [`ProducerApplication::send`], and gets a [`Callback`] for each
+//! batch.
 
 use std::ops::Range;
 

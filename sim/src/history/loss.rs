@@ -3,7 +3,8 @@
 //! [`allowance`] decides the verdict. It knows no bug of Kafka: [`super::diagnosis`] looks for those.
 //!
 //! A [`Loss`] selects the events that concern some lost records. A [`Tenure`] is an election, or the moment at which
-//! the elected broker begins to lead. A *removal* takes records from one log. An [`EventOrder`] numbers both in their order.
+//! the elected broker begins to lead. A *removal* takes records from one log. An [`EventOrder`] numbers both in their
+//! order.
 //!
 //! For example, only the leader, broker 1, has the records. It loses its disk in step 3. Broker 2 is elected in step 4,
 //! and leads in step 5. So broker 1 *held* the records until step 3.

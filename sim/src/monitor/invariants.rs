@@ -1,7 +1,7 @@
 //! Checks the invariants that users write in a scenario.
 //!
-//! An [`InvariantSpec`] has a condition over quantities, such as the size of the ISR. It applies only while its premise is
-//! true. With `within`, the condition may be false for up to that duration.
+//! An [`InvariantSpec`] has a condition over quantities, such as the size of the ISR. It applies only while its premise
+//! is true. With `within`, the condition may be false for up to that duration.
 //!
 //! A partition is evaluated on two kinds of [`Occasion`]: after an event that can change its quantities, and when the
 //! passing of time alone may change a result.

@@ -2,9 +2,9 @@
 //!
 //! A [`Prediction`] is complete before it sees any result: it is made from the scenario and the [`Setup`] alone.
 //!
-//! Each named value of the real run gives one [`PredictionRow`]. A number *agrees* if it lies in the range of the simulated
-//! seeds, widened by a margin of 15 %. For example, if the seeds give 100 to 200, then 85 to 230 agree. For a time,
-//! the margin is at least 1 s. A text agrees if some seed gives the same.
+//! Each named value of the real run gives one [`PredictionRow`]. A number *agrees* if it lies in the range of the
+//! simulated seeds, widened by a margin of 15 %. For example, if the seeds give 100 to 200, then 85 to 230 agree. For a
+//! time, the margin is at least 1 s. A text agrees if some seed gives the same.
 //!
 //! The time of an event counts from its *origin*, the last start or end of a fault before it. Otherwise a late event
 //! would get a wider margin than an early one.

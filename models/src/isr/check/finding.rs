@@ -207,7 +207,8 @@ impl Finding {
         ExpectedMatch::Changed(format!("expected {expected}, got {actual}"))
     }
 
-    /// Returns the finding's entry of [`FamilyResults::matrix`]. The report of its search must be the next one in `results`.
+    /// Returns the finding's entry of [`FamilyResults::matrix`]. The report of its search must be the next one in
+    /// `results`.
     pub(super) fn cell(
         &self,
         property: &PropertyReport,

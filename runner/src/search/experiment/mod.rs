@@ -1,7 +1,7 @@
 //! Explains why a check failed, by repeating the failed run with one thing changed.
 //!
-//! Runs are deterministic, so any difference in the result comes from the [`RunDifference`](crate::RunDifference). The change is
-//! reported if the repeated run tests the failed check, and the check holds.
+//! Runs are deterministic, so any difference in the result comes from the [`RunDifference`](crate::RunDifference). The
+//! change is reported if the repeated run tests the failed check, and the check holds.
 //!
 //! - `settings` undoes the user's settings and ISR rule, and tests that a change does not help by chance.
 //! - `bugs` applies the fixes of the Kafka bugs that may have occurred in the run.

@@ -1,7 +1,7 @@
 //! Passes that remove records, partitions and brokers.
 //!
-//! Each pass proposes edits of the scenario file, the simplest first. [`ShrinkState::attempt`] keeps an edit, and returns
-//! `true`, if the scenario still fails. The `map_` functions change broker ids wherever a file can name one.
+//! Each pass proposes edits of the scenario file, the simplest first. [`ShrinkState::attempt`] keeps an edit, and
+//! returns `true`, if the scenario still fails. The `map_` functions change broker ids wherever a file can name one.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, ListedBroker, Node, Rate, ScenarioFile};
 use isrlab_sim::event::NoObserver;

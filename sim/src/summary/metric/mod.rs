@@ -3,8 +3,8 @@
 //! A name ends in its unit, such as `_ms` or `_per_s`. A metric without a unit is a count.
 //! Names are for users. Code uses [`MetricId`], and a row declares all of its metric's behaviour.
 //!
-//! A [`Metric`] is one row of the table in `table.rs`. It computes a [`MetricReading`] from the summary of a run: a value,
-//! and how certain that value is. Its [`Premise`] says whether the run had anything to measure.
+//! A [`Metric`] is one row of the table in `table.rs`. It computes a [`MetricReading`] from the summary of a run: a
+//! value, and how certain that value is. Its [`Premise`] says whether the run had anything to measure.
 
 mod read;
 mod table;

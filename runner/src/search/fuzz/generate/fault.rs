@@ -1,7 +1,7 @@
 //! Draws single faults for a cluster.
 //!
-//! The caller chooses the kind and the time. [`FuzzTarget::draw`] then draws a *victim*, which is a partition and one of
-//! its brokers, and the keys that the kind needs. With `fuzz.safe`, it rejects a fault after which Kafka would no
+//! The caller chooses the kind and the time. [`FuzzTarget::draw`] then draws a *victim*, which is a partition and one
+//! of its brokers, and the keys that the kind needs. With `fuzz.safe`, it rejects a fault after which Kafka would no
 //! longer promise to keep every record.
 //!
 //! The order of the draws decides which scenario a seed gets. That includes draws whose value is not used.

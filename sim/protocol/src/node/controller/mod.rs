@@ -1,11 +1,10 @@
-//! The controller as a node. In older clusters it is also ZooKeeper, which never fails.
+//! The controller as a node of the cluster. In a ZooKeeper cluster, this node also plays ZooKeeper, which never fails.
 //!
-//! [`Controller`] makes the decisions, and writes them as records of the *metadata log*. This file passes
-//! the brokers' requests to it, and *publishes* the records: it reports them, and sends them to the brokers.
-//! A broker that has no records yet gets a *snapshot* of the current state.
+//! [`Controller`] makes the decisions, and writes them as records of the metadata log. [`ControllerNode`] passes the
+//! brokers' requests to it, emits events for the new records, and sends the records to the brokers. A broker that has
+//! no metadata yet gets a snapshot of the current state.
 //!
-//! During an *outage* no controller is active. A paused controller keeps requests in its *inbox*, and a
-//! dead one refuses them.
+//! A fault can pause or kill the active controller: see [`ControllerStop`].
 
 mod checks;
 
@@ -32,17 +31,17 @@ use crate::profile::Defect;
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, ReplicaSlot, TimeMs};
 
-/// The metadata log is pruned when it has this many records, or has doubled.
+/// The minimum length at which the metadata log is pruned. It must also have doubled since it was last pruned.
 const RECORDS_KEPT: usize = 1024;
 
-/// After a pause, a waiting heartbeat loses one in this many races against the check of its session.
-/// The value is fitted in `kafka/validation/races`.
+/// When a paused controller resumes, each queued heartbeat races against the check for expired broker sessions. The
+/// heartbeat loses with a probability of 1 in this number, which is fitted in `kafka/validation/races`.
 const HEARTBEAT_RACE_OUTCOMES: usize = 3;
 
-/// Waiting requests with their senders, oldest first.
+/// The requests that a paused controller has queued, each with its sender, oldest first.
 type Inbox = Vec<(BrokerIndex, Message)>;
 
-/// Responds on the connection of a broker's process.
+/// Sends a response to a broker. `generation` identifies the broker process that the response is for.
 fn respond(broker: BrokerIndex, generation: Generation, body: Body, cx: &mut Context<'_>) {
     cx.respond(
         Socket::new(ConnectionId::to_controller(broker), generation),
@@ -50,38 +49,40 @@ fn respond(broker: BrokerIndex, generation: Generation, body: Body, cx: &mut Con
     );
 }
 
-/// A [`Controller`] with its outages, and the delivery of its metadata log to the brokers.
+/// Runs a [`Controller`] as a node: handles its requests, pauses and failovers, and delivers its metadata log to the
+/// brokers.
 #[derive(Clone, Debug, Hash)]
 pub struct ControllerNode {
     state: Controller,
     /// Each broker's progress in the metadata log, indexed by [`BrokerIndex`].
     subscribers: Vec<Subscriber>,
-    /// The records that some running broker has not applied yet.
+    /// The tail of the metadata log. It has at least the records that some running broker has not applied yet.
     log: VecDeque<MetadataRecord>,
     /// The length of `log` at which it is pruned next.
     prune_at: usize,
     /// When the timer for the controller's next background tasks fires.
     tasks_at: Option<SimTime>,
-    /// Why no controller is active; `None` while one is.
+    /// Why no controller is active; `None` while a controller is active.
     outage: Option<ControllerDowntime>,
-    /// When a paused controller is replaced.
+    /// When the ZooKeeper session of the paused controller expires, so that a new controller takes over.
     replaced_at: Option<SimTime>,
-    /// A paused controller was replaced and has not resumed yet.
+    /// Whether a paused controller has been replaced and has not resumed yet.
     was_replaced: bool,
-    /// The state and the inbox of the replaced controller. With KAFKA-14154, leaders stay connected
-    /// to it.
+    /// The replaced controller, until it resumes. Only set with KAFKA-14154, where partition leaders still send
+    /// AlterPartition requests to it.
     stale: Option<ReplacedController>,
     /// The requests that arrived during a pause.
     inbox: Inbox,
-    /// The cause of the records that are written now.
+    /// The request or operation that is being handled. Events name it as the cause of the new metadata records.
     author: IsrAuthor,
-    /// The values of `min.insync.replicas` that operators have set, for snapshots.
+    /// The values of `min.insync.replicas` that operators have set. They are stored so that snapshots can include them.
     min_isrs: BTreeMap<PartitionIndex, u32>,
-    /// The latest AlterPartition connection of each broker and process, unless that is its first.
+    /// The newest connection on which each broker process has sent AlterPartition, by broker and incarnation. A process
+    /// has no entry while it uses its first connection.
     alter_connections: BTreeMap<(BrokerIndex, u16), Generation>,
 }
 
-/// A paused controller that has a successor, and does not know that yet.
+/// A paused controller that does not know yet that a new controller has taken over.
 #[derive(Clone, Debug, Hash)]
 struct ReplacedController {
     state: Box<Controller>,
@@ -92,9 +93,9 @@ struct ReplacedController {
 /// The way in which the active controller stops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControllerStop {
-    /// The process freezes, and keeps its state.
+    /// The process freezes and keeps its state. Requests queue up until it resumes or is replaced.
     Pause,
-    /// The process dies.
+    /// The process dies. Until a new controller starts, requests to the controller fail with NOT_CONTROLLER.
     Kill,
 }
 
@@ -116,13 +117,13 @@ enum ControllerDowntime {
     NoBroker,
 }
 
-/// A broker as a reader of the metadata log.
+/// The controller's view of one broker that reads the metadata log.
 #[derive(Clone, Debug, Hash)]
 struct Subscriber {
     /// The incarnation of the broker's current process.
     process: Generation,
     is_registered: bool,
-    /// The offset of its last record; `None` if it needs a snapshot.
+    /// The offset of the last metadata record that the broker has; `None` if the broker needs a snapshot.
     offset: Option<Offset>,
     /// Whether the broker's metadata fetch is waiting for new records.
     is_waiting: bool,
@@ -130,12 +131,12 @@ struct Subscriber {
     holds: Vec<Hold>,
 }
 
-/// A fault that withholds metadata records from one broker.
+/// An injected fault that withholds metadata records from one broker.
 #[derive(Clone, Debug, Hash)]
 struct Hold {
-    /// The index of the fault.
+    /// The index that identifies the injected fault.
     fault: u32,
-    /// The last offset that the broker may get.
+    /// The last metadata offset that the broker may get while the fault lasts.
     last_offset: Offset,
 }
 
@@ -144,7 +145,7 @@ struct Hold {
 enum Delivery {
     /// The update answers the broker's metadata fetch.
     Fetched,
-    /// The update is unsolicited, and has only the last change of each partition.
+    /// The update is sent without a fetch, and has only the last change of each partition.
     Pushed,
 }
 
@@ -180,8 +181,9 @@ impl ControllerNode {
         &self.state
     }
 
-    /// Schedules the tasks for the time at which the first session can have expired. Call it at time 0.
-    /// A request runs them earlier, but all brokers may be silent from the start.
+    /// Schedules the background tasks for the earliest time at which a broker session can expire. Call it at time 0.
+    ///
+    /// Requests also run these tasks, but sessions must expire even if no broker ever sends a request.
     pub fn set_first_timer(&mut self, cx: &mut Context<'_>) {
         let at = cx.now + cx.config.session_timeout() + SimDuration::from_millis(1);
         if self.schedule_tasks(at) {
@@ -199,16 +201,16 @@ impl ControllerNode {
         self.state.stop_balancing();
     }
 
-    /// Stores that a broker's next metadata fetch is for the records after `offset`, and has not
-    /// arrived yet.
+    /// Notes that a broker has the metadata up to `offset`, and that its next metadata fetch has not arrived yet. The
+    /// controller answers with later records only when that fetch arrives.
     pub fn expect_metadata_fetch(&mut self, broker: BrokerIndex, offset: Offset) {
         let subscriber = &mut self.subscribers[broker];
         subscriber.offset = Some(offset);
         subscriber.is_waiting = false;
     }
 
-    /// Resets what only records how this state was reached, so that a search meets it again. This
-    /// changes no behaviour while the clock stands still.
+    /// Resets the fields that only depend on how this state was reached, so that the model checker recognises
+    /// equivalent states. This changes no behaviour as long as the clock does not advance.
     pub fn normalise(&mut self) {
         self.prune_at = 0;
         self.author = IsrAuthor::Leader;
@@ -220,14 +222,16 @@ impl ControllerNode {
         }
     }
 
-    /// Handles a broker's request. A paused controller queues it, and a dead one refuses it.
+    /// Handles a broker's request. A paused controller queues the request, and a dead controller responds with
+    /// NOT_CONTROLLER. In a ZooKeeper cluster, registrations and heartbeats go to ZooKeeper, which always answers.
     pub fn on_message(&mut self, broker: BrokerIndex, message: Message, cx: &mut Context<'_>) {
         let generation = message.generation;
         let is_for_zookeeper = cx.has_zookeeper()
             && matches!(message.body, Body::Register(_) | Body::Heartbeat { .. });
         match (&message.body, &mut self.stale) {
             (Body::Closed, _) => return self.disconnect(broker, generation, cx),
-            // A broker's second request has a new connection, which goes to the new controller.
+            // KAFKA-14154: each broker's first AlterPartition request still goes to the replaced controller. The
+            // broker's second request uses a new connection, so it reaches the new controller.
             (Body::AlterPartition { .. }, Some(ReplacedController { inbox, .. }))
                 if inbox.iter().all(|(sender, _)| *sender != broker) =>
             {
@@ -291,7 +295,7 @@ impl ControllerNode {
         self.run_tasks(cx);
     }
 
-    /// Registers a broker's `process`, and reports whether that was accepted.
+    /// Handles the registration of a broker's `process`, and emits an event that says whether it was accepted.
     fn register(
         &mut self,
         broker: BrokerIndex,
@@ -302,7 +306,8 @@ impl ControllerNode {
         let now_ms = TimeMs::from(cx.now);
         let response = self.state.register_broker(now_ms, registration);
         if let Err(error) = response {
-            // A fault is no refusal. `report_faults` reports it.
+            // UNKNOWN_SERVER_ERROR means that the controller threw, so do not log a rejected registration. The `checks`
+            // module reports the exception.
             if error != ControllerError::UnknownServerError {
                 cx.emit(NodeEvent::Process(
                     broker,
@@ -315,7 +320,7 @@ impl ControllerNode {
         let subscriber = &mut self.subscribers[broker];
         subscriber.is_registered |= subscriber.process == process;
 
-        // With ZooKeeper, the first broker that returns runs the controller.
+        // With ZooKeeper, the first broker that registers after all brokers were down becomes the controller.
         if self.outage == Some(ControllerDowntime::NoBroker) {
             self.outage = None;
             self.tasks_at = None;
@@ -325,14 +330,14 @@ impl ControllerNode {
         response
     }
 
-    /// Handles a heartbeat. `available` has the error to respond with if nobody can process it.
+    /// Handles a broker's heartbeat. If no controller can process it, `available` holds the error to respond with.
     fn on_heartbeat(
         &mut self,
         mut heartbeat: BrokerHeartbeat,
         available: Result<(), ControllerError>,
         cx: &mut Context<'_>,
     ) -> Result<HeartbeatResponse, ControllerError> {
-        // ZooKeeper answers pings during an outage, but a shutdown needs the controller.
+        // ZooKeeper answers pings without an active controller, but a controlled shutdown needs the controller.
         heartbeat.want_shut_down &= self.outage.is_none();
         self.author = IsrAuthor::Controller(if heartbeat.want_shut_down {
             ControllerOperation::Shutdown
@@ -350,7 +355,8 @@ impl ControllerNode {
         }
     }
 
-    /// Lets a broker's `process` wait for the records after `offset`, or for a snapshot. Sends them if it can.
+    /// Handles a metadata fetch from a broker's `process`. The fetch asks for the records after `offset`, or for a
+    /// snapshot if `offset` is `None`. It waits until the controller has something to send.
     fn on_metadata_fetch(
         &mut self,
         broker: BrokerIndex,
@@ -368,8 +374,10 @@ impl ControllerNode {
         }
     }
 
-    /// Returns whether to handle an AlterPartition request on this connection. The fix of `late-proposal`
-    /// remembers the latest connection of each process, and ignores requests on earlier ones.
+    /// Returns whether the controller should handle an AlterPartition request that arrived on `connection`.
+    ///
+    /// With the bug `late-proposal`, and before Kafka 3.3, it handles every request. With the fix, it stores the newest
+    /// connection of each broker process, and ignores requests on older connections.
     fn accept_connection(
         &mut self,
         broker: BrokerIndex,
@@ -381,7 +389,7 @@ impl ControllerNode {
             return true;
         }
 
-        // Generations wrap around, so only their signed difference says which is later.
+        // Connection generations wrap around, so use their signed difference to decide which connection is newer.
         let key = (broker, process.0);
         let latest = self
             .alter_connections
@@ -404,7 +412,7 @@ impl ControllerNode {
                 inbox: Vec::new(),
             });
             self.start(cx);
-            // This must follow `start`, which would resume the replaced controller.
+            // Set `stale` only after `start`, because `start` would resume the replaced controller.
             self.stale = stale;
         } else if self.outage.is_none() && self.tasks_at.is_some_and(|at| at <= cx.now) {
             self.tasks_at = None;
@@ -412,7 +420,7 @@ impl ControllerNode {
         }
     }
 
-    /// Handles the end of a broker's process. `next` is the generation of its next process.
+    /// Handles the exit of a broker's process. `next` is the incarnation that the broker has after a restart.
     fn disconnect(&mut self, broker: BrokerIndex, next: Generation, cx: &Context<'_>) {
         let subscriber = &mut self.subscribers[broker];
         let holds = std::mem::take(&mut subscriber.holds);
@@ -426,7 +434,8 @@ impl ControllerNode {
         self.check_for_brokers(cx);
     }
 
-    /// With ZooKeeper, starts an outage if no broker is registered to run the controller.
+    /// With ZooKeeper, marks the controller as down if no broker is registered, because the controller runs in a
+    /// broker.
     fn check_for_brokers(&mut self, cx: &Context<'_>) {
         if cx.has_zookeeper()
             && !self
@@ -438,7 +447,7 @@ impl ControllerNode {
         }
     }
 
-    /// Applies a leader's ISR proposal, and checks `current-partition-epoch` if the partition changes.
+    /// Applies a leader's ISR proposal. If the partition changes, checks the guarantee `current-partition-epoch`.
     fn alter_and_verify(
         &mut self,
         sender: BrokerIndex,
@@ -455,7 +464,8 @@ impl ControllerNode {
     /// Applies a leader's ISR proposal.
     ///
     /// # Errors
-    /// If an epoch is stale, or the ISR is invalid or has an ineligible member.
+    /// If the broker epoch, leader epoch or partition epoch is stale, or the ISR is invalid or has an ineligible
+    /// member.
     pub fn alter(
         controller: &mut Controller,
         sender: BrokerIndex,
@@ -485,7 +495,8 @@ impl ControllerNode {
         let isr: SmallVec<[IsrMember; REPLICAS_MAX]> = isr.iter().map(member).collect();
 
         let altered = controller.alter_partition(&AlterPartitionData {
-            // A direct write to ZooKeeper has no version. Like version 0, it has no check of the members.
+            // A direct write to ZooKeeper is not an AlterPartition request, so it has no version. Use version 0, which
+            // does not check whether the ISR members are eligible either.
             version: config
                 .profile
                 .controller
@@ -507,7 +518,7 @@ impl ControllerNode {
         })
     }
 
-    /// Writes a leader's ISR to ZooKeeper.
+    /// Writes a leader's new ISR directly to ZooKeeper, as leaders did before AlterPartition (KIP-497).
     pub fn write_isr(
         &mut self,
         broker: BrokerIndex,
@@ -536,7 +547,8 @@ impl ControllerNode {
         }
     }
 
-    /// Moves `tasks_at` to `at` if that is earlier. Returns whether the caller must set a timer.
+    /// Schedules the background tasks for `at`, unless they are already due by then. Returns whether the caller must
+    /// set a timer for `at`.
     fn schedule_tasks(&mut self, at: SimTime) -> bool {
         let is_earlier = self.tasks_at.is_none_or(|scheduled| at < scheduled);
         if is_earlier {
@@ -545,8 +557,8 @@ impl ControllerNode {
         is_earlier
     }
 
-    /// Runs an operator's command and publishes the changes. Returns whether it succeeded; it fails
-    /// without an active controller.
+    /// Runs an operator's command, and sends the resulting metadata to the brokers. Returns whether the command
+    /// succeeded. It fails if no controller is active.
     pub fn administer(
         &mut self,
         cx: &mut Context<'_>,
@@ -557,8 +569,9 @@ impl ControllerNode {
         result
     }
 
-    /// Ends a broker's session as if it had timed out. Returns whether it had one. ZooKeeper does that
-    /// even without an active controller.
+    /// Ends a broker's session as if it had timed out. Returns whether a session was ended.
+    ///
+    /// KRaft needs an active controller for this, but ZooKeeper does not.
     pub fn expire_session(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) -> bool {
         let is_available = self.outage.is_none() || cx.has_zookeeper();
         self.author = IsrAuthor::FENCING;
@@ -570,7 +583,7 @@ impl ControllerNode {
         had_session
     }
 
-    /// Runs a command like [`Self::administer`], and reports the changes as those of `author`.
+    /// Runs a command like [`Self::administer`]. The events name `author` as the cause of the changes.
     pub fn administer_as(
         &mut self,
         author: IsrAuthor,
@@ -583,7 +596,8 @@ impl ControllerNode {
         self.administer(cx, command)
     }
 
-    /// Publishes new records, runs the background tasks that are due, and sets the timer for the next ones.
+    /// Runs the background tasks that are due, and sets the timer for the next tasks. Publishes the new metadata
+    /// records before and after the tasks. Does nothing if no controller is active.
     fn run_tasks(&mut self, cx: &mut Context<'_>) {
         if self.outage.is_some() {
             return;
@@ -601,11 +615,10 @@ impl ControllerNode {
         }
     }
 
-    /// Pauses or kills the active controller. Returns whether there was one.
+    /// Pauses or kills the active controller. Returns `false` if no controller was active.
     ///
-    /// With ZooKeeper a paused controller is replaced when its session expires. A killed one loses
-    /// its messages in flight (see [`Self::revoke`]), and its successor sends only the latest state
-    /// of each partition.
+    /// With ZooKeeper, a paused controller is replaced when its session expires. A killed controller loses its messages
+    /// in flight (see [`Self::revoke`]), and the new controller sends only the latest state of each partition.
     pub fn stop(&mut self, how: ControllerStop, cx: &mut Context<'_>) -> bool {
         if self.outage.is_some() {
             return false;
@@ -628,9 +641,11 @@ impl ControllerNode {
         true
     }
 
-    /// Makes the next [`Self::start`] a failover. Running brokers send their waiting requests to the
-    /// new controller (`NodeToControllerRequestThread.handleResponse` in Kafka 4.3).
-    /// Returns the requests of the brokers that are cut off from it, for the caller to send again.
+    /// Gives up on the paused controller, so that the next [`Self::start`] fails over to a new controller.
+    ///
+    /// Running brokers resend their queued requests to the new controller
+    /// (`NodeToControllerRequestThread.handleResponse` in Kafka 4.3). Returns the requests of the brokers that cannot
+    /// reach the new controller (`is_cut_off`). The caller must resend these requests.
     pub fn replace(
         &mut self,
         is_cut_off: impl Fn(BrokerIndex) -> bool,
@@ -643,7 +658,8 @@ impl ControllerNode {
             .collect()
     }
 
-    /// Invalidates a message that was in flight to a broker when a ZooKeeper controller died.
+    /// Rewrites a message that was in flight to a broker when the controller of a ZooKeeper cluster died. A metadata
+    /// update is lost, and an AlterPartition response becomes NOT_CONTROLLER.
     pub fn revoke(&mut self, broker: BrokerIndex, message: &mut Message) {
         match &mut message.body {
             Body::MetadataUpdate(_) => {
@@ -660,7 +676,7 @@ impl ControllerNode {
         }
     }
 
-    /// Resumes a paused controller, or fails over to a new one.
+    /// Resumes a paused controller, or fails over to a new controller if the old controller is dead.
     pub fn start(&mut self, cx: &mut Context<'_>) {
         self.replaced_at = None;
         self.resume_replaced(cx);
@@ -669,7 +685,7 @@ impl ControllerNode {
                 self.state.fail_over(TimeMs::from(cx.now));
                 cx.emit(NodeEvent::FailedOver);
             }
-            // The successor is already active, so this call ends the pause of the replaced controller.
+            // The new controller is already active, so this call ends the pause of the replaced controller.
             None if self.was_replaced => {
                 self.was_replaced = false;
                 if cx.has(Defect::Kafka2729) {
@@ -681,11 +697,12 @@ impl ControllerNode {
 
         self.check_for_brokers(cx);
         self.race_heartbeats(cx);
-        // It checks for expired sessions before it reads its inbox.
+        // The controller checks for expired broker sessions before it handles the queued requests.
         self.tasks_at = None;
         self.run_tasks(cx);
 
-        // Network threads race. Only the requests of one broker keep their order.
+        // Network threads race, so queued requests are handled in any order. Only the requests from the same broker
+        // keep their order.
         let mut inbox = std::mem::take(&mut self.inbox);
         while !inbox.is_empty() {
             let (winner, _) = inbox[cx.effects.race(inbox.len())];
@@ -698,7 +715,8 @@ impl ControllerNode {
         }
     }
 
-    /// Lets a replaced controller finish its work (KAFKA-2729). Reports the partitions that it changes as stalled.
+    /// Lets a replaced controller resume and finish its work, although a new controller is active (KAFKA-2729). Reports
+    /// each partition that it changes as stalled.
     fn finish_after_replacement(&mut self, cx: &mut Context<'_>) {
         let before = self.state.clone();
         self.state.finish_after_replacement();
@@ -731,15 +749,17 @@ impl ControllerNode {
             };
             let heartbeat_wins = cx.effects.race(HEARTBEAT_RACE_OUTCOMES) > 0;
             if heartbeat_wins {
-                // This only renews the session. The heartbeat stays in the inbox, and gets its response
-                // or error from there.
+                // This call only renews the broker's session. The heartbeat stays in the inbox, and gets its response
+                // or error when the inbox is handled.
                 _ = state.heartbeat_timed_out(TimeMs::from(cx.now), heartbeat);
             }
         }
     }
 
-    /// Lets a replaced controller respond from its state before the pause. It cannot write to
-    /// ZooKeeper.
+    /// Lets the replaced controller answer its queued AlterPartition requests from its stale state (KAFKA-14154).
+    ///
+    /// It cannot write to ZooKeeper, so every proposal fails: with FENCED_LEADER_EPOCH if the leader epoch differs from
+    /// the stale state, and otherwise with NOT_CONTROLLER.
     fn resume_replaced(&mut self, cx: &mut Context<'_>) {
         let Some(ReplacedController { state, inbox }) = self.stale.take() else {
             return;
@@ -774,7 +794,8 @@ impl ControllerNode {
         }
     }
 
-    /// Emits events for the new records, and sends them to the brokers that wait for metadata.
+    /// Publishes the controller's new records: emits their events, checks the controller's guarantees, and sends the
+    /// records to the brokers whose metadata fetch is waiting.
     fn publish(&mut self, cx: &mut Context<'_>) {
         let changes = self.log_new_records(cx);
         checks::verify(&mut self.state, &changes, cx);
@@ -783,7 +804,8 @@ impl ControllerNode {
         self.answer_metadata_fetches(cx);
     }
 
-    /// Moves the controller's new records to the metadata log, and announces each.
+    /// Moves the controller's new records to the metadata log, and emits their events. Returns a summary of the changes
+    /// for the `checks` module.
     fn log_new_records(&mut self, cx: &mut Context<'_>) -> Changes {
         let mut changes = Changes::default();
         for mut record in self.state.take_records() {
@@ -806,7 +828,7 @@ impl ControllerNode {
         changes
     }
 
-    /// Sends an update to each broker that waits for metadata, if there is any that it may get.
+    /// Answers each waiting metadata fetch, if the broker may get new records or a snapshot.
     fn answer_metadata_fetches(&mut self, cx: &mut Context<'_>) {
         for broker in (0..self.subscribers.len() as u16).map(BrokerIndex) {
             let subscriber = &self.subscribers[broker];
@@ -821,7 +843,7 @@ impl ControllerNode {
         }
     }
 
-    /// Drops the records that all brokers have, if the log has reached `prune_at`.
+    /// Drops the metadata records that no broker needs any more, if the length of the log has reached `prune_at`.
     fn prune(&mut self) {
         if self.log.len() >= self.prune_at {
             let applied = self
@@ -836,7 +858,8 @@ impl ControllerNode {
         }
     }
 
-    /// Returns the last metadata offset that a broker may get. A fault can hold it back.
+    /// Returns the last metadata offset that a broker may get: the end of the metadata log, unless a [`Hold`] withholds
+    /// records from the broker.
     fn last_offset_for(&self, broker: BrokerIndex) -> Offset {
         self.subscribers[broker]
             .holds
@@ -844,15 +867,16 @@ impl ControllerNode {
             .map_or(self.state.next_offset() - 1, |hold| hold.last_offset)
     }
 
-    /// Whether a broker may get an update. A snapshot must be current, so it waits while a fault
-    /// delays records.
+    /// Whether the controller may send metadata to a broker now. A snapshot always has the latest state, so a broker
+    /// gets no snapshot while a [`Hold`] withholds records from it.
     fn may_update(&self, broker: BrokerIndex) -> bool {
         let is_held = self.last_offset_for(broker) < self.state.next_offset() - 1;
         self.state.sends_metadata_to(broker)
             && (self.subscribers[broker].offset.is_some() || !is_held)
     }
 
-    /// Returns the records that a broker lacks and may get, or a snapshot if it has none.
+    /// Builds a metadata update with the records that a broker lacks and may get. A broker without any metadata gets a
+    /// snapshot.
     fn update_for(&self, broker: BrokerIndex, delivery: Delivery, config: &Config) -> Message {
         let subscriber = &self.subscribers[broker];
         let mut update = MetadataUpdate {
@@ -872,7 +896,8 @@ impl ControllerNode {
         }
     }
 
-    /// Fills an update with the current state of the receiver's partitions, of the settings and of all brokers.
+    /// Fills an update with a snapshot: the receiver's partitions, the changed values of `min.insync.replicas`, and the
+    /// state of all brokers.
     fn add_snapshot(&self, update: &mut MetadataUpdate, receiver: BrokerIndex, config: &Config) {
         let offset = update.offset;
         for partition in (0..config.partitions.len() as u32).map(PartitionIndex) {
@@ -939,7 +964,7 @@ impl ControllerNode {
                         epoch: self.state.listed_epoch(other),
                     });
                 }
-                // With ZooKeeper only the controller knows of a shutdown.
+                // With ZooKeeper, the other brokers are not told that a broker is in controlled shutdown.
                 MetadataChange::BrokerShuttingDown(_)
                     if config.profile.controller.has_zookeeper() => {}
                 MetadataChange::BrokerRegistered(other)
@@ -955,7 +980,7 @@ impl ControllerNode {
         }
     }
 
-    /// Starts a fault that withholds all later records from a broker.
+    /// Starts withholding all future metadata records from a broker. `fault` identifies the injected fault.
     pub fn hold_metadata(&mut self, broker: BrokerIndex, fault: u32) {
         let last_offset = self.state.next_offset() - 1;
         self.subscribers[broker]
@@ -963,15 +988,16 @@ impl ControllerNode {
             .push(Hold { fault, last_offset });
     }
 
-    /// Ends a fault that [`Self::hold_metadata`] started.
-    /// Returns the faults that still withhold records.
+    /// Ends a fault that [`Self::hold_metadata`] started. Returns the faults that still withhold records from the
+    /// broker.
     pub fn release_metadata(&mut self, broker: BrokerIndex, fault: u32) -> Vec<u32> {
         let holds = &mut self.subscribers[broker].holds;
         holds.retain(|hold| hold.fault != fault);
         holds.iter().map(|hold| hold.fault).collect()
     }
 
-    /// Returns all records that a broker may get now, as one unsolicited message.
+    /// Returns one update with the metadata that a broker may get now, without waiting for its metadata fetch. Returns
+    /// `None` if the controller may not send metadata to the broker.
     pub fn push_metadata(&mut self, broker: BrokerIndex, config: &Config) -> Option<Message> {
         if !self.may_update(broker) {
             return None;
@@ -982,7 +1008,8 @@ impl ControllerNode {
     }
 }
 
-/// Emits the events for a record about a partition or a broker, and stores it in the metadata for clients.
+/// Emits the events for a metadata record about a partition or a broker. Also updates the leaders and the fenced
+/// brokers in the metadata that clients get.
 fn announce(record: &MetadataRecord, author: IsrAuthor, cx: &mut Context<'_>) {
     let version = record.offset as u32;
     match record.change {
@@ -1021,8 +1048,8 @@ fn announce(record: &MetadataRecord, author: IsrAuthor, cx: &mut Context<'_>) {
     }
 }
 
-/// Returns the partition and its new `min.insync.replicas`, if the record changes that. Each
-/// partition is its own topic.
+/// Returns the partition and its new `min.insync.replicas`, if the record changes that setting. The controller treats
+/// each partition as a separate topic, so the topic's index is also the partition's index.
 fn min_isr_change(record: &MetadataRecord) -> Option<MinIsrUpdate> {
     match record.change {
         MetadataChange::SettingChanged(topic, TopicSetting::MinInsyncReplicas(value)) => {
@@ -1036,7 +1063,7 @@ fn min_isr_change(record: &MetadataRecord) -> Option<MinIsrUpdate> {
     }
 }
 
-/// Returns the records without those that a later one for the same partition replaces.
+/// Drops all but the last change of each partition from `records`. Keeps all other records, and their order.
 fn latest_of_each_partition<'a>(
     records: impl DoubleEndedIterator<Item = &'a MetadataRecord>,
 ) -> Vec<&'a MetadataRecord> {
