@@ -106,12 +106,19 @@ impl<'a> Tracer<'a> {
     /// Adds the violations that began in the window. They come last, because they depend on the whole history.
     pub fn add_violations(&mut self, run: &RunSummary) {
         let properties = run.history.violations.iter().map(|violation| {
-            let fields = json!({
-                "partition": violation.partition,
-                "name": violation.property,
-                "cause": violation.cause,
-                "records": violation.records,
-            });
+            let fields = match violation.broker {
+                Some(broker) => json!({
+                    "broker": broker,
+                    "name": violation.property,
+                    "cause": violation.cause,
+                }),
+                None => json!({
+                    "partition": violation.partition,
+                    "name": violation.property,
+                    "cause": violation.cause,
+                    "records": violation.records,
+                }),
+            };
             (violation.at, fields)
         });
         let invariants = run.invariants.iter().filter_map(|result| {

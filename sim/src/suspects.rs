@@ -6,6 +6,8 @@
 use isrlab_protocol::node::Symptom;
 use isrlab_protocol::profile::{Defect, Defects, FollowerTruncation};
 
+use crate::event::Cause;
+
 /// A fact that can point to a bug. The ELR is the set of eligible leader replicas (KIP-966).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clue {
@@ -29,6 +31,22 @@ pub(crate) enum Clue {
     WaitsForIneligibleFollower,
     /// The high watermark waits for a follower that has left the ISR.
     WaitsForRemovedFollower,
+    /// Kafka's rule removed a follower that fetched all new records each time, but never started at the log end.
+    RemovedFollowerThatKeptUp,
+    /// A broker kept its session for longer than the session timeout, although it sent no heartbeat.
+    FencedLate,
+    /// A batch expired, and its producer did not notice the gap in its sequence numbers.
+    MissedSequenceGap,
+    /// A producer gave new sequence numbers to a batch that a log already had.
+    RenumberedStoredBatch,
+    /// As [`Clue::RenumberedStoredBatch`], after the producer had returned to a former leader.
+    RenumberedAfterFormerLeader,
+    /// A leader without state of a producer appended a batch before an earlier batch of that producer.
+    OvertakenByUncheckedBatch,
+    /// A deletion removed records that a share group had in flight.
+    DeletedRecordsInFlight,
+    /// A share group has a start offset and no backlog, but reports no lag.
+    ShareLagMissing,
 }
 
 impl From<Symptom> for Clue {
@@ -92,8 +110,27 @@ pub(crate) fn suspect(clue: impl Into<Clue>, defects: Defects) -> Option<Defect>
         Node(LastKnownLeaderRemoved) => if_present(RemovedLastLeader)?,
         // Only KAFKA-19522 lets the controller elect a removed last known leader while that broker is fenced.
         Node(UncleanLeaderIsNoReplica) => if_present(Kafka19522).and(if_present(RemovedLastLeader))?,
+        FencedLate => if_present(Kafka18138)?,
+        RemovedFollowerThatKeptUp => if_present(Kafka4485)?,
+
+        MissedSequenceGap => ExpiredFirstAttempt,
+        RenumberedStoredBatch => RenumberedDuplicates,
+        RenumberedAfterFormerLeader => RebootstrapDuplicates,
+        OvertakenByUncheckedBatch => Kafka14359,
+        DeletedRecordsInFlight => DeletedInFlight,
+        ShareLagMissing => Kafka20034,
     };
     Some(defect)
+}
+
+/// As [`suspect`], for code that does not know the version, such as the history checker. It assumes every bug.
+pub(crate) fn suspect_in_any_version(clue: Clue) -> Option<Defect> {
+    suspect(clue, Defects::default().with(&Defect::ALL))
+}
+
+/// As [`suspect_in_any_version`], but returns the cause that a violation gets.
+pub(crate) fn suspected_cause(clue: Clue) -> Cause {
+    suspect_in_any_version(clue).map_or(Cause::Unknown, Cause::Defect)
 }
 
 #[cfg(test)]

@@ -631,7 +631,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Stores a complete record, or defers it if it may be a copy.
+    /// Stores a complete record, or defers it if it may duplicate a record that was already read from a file.
     fn add(&mut self, record: Record) -> io::Result<()> {
         let file = self.current_file();
         self.input.writers[file].extend(writer(&record.text));

@@ -74,7 +74,7 @@ pub(crate) const SEARCHES: &[SurveySearch] = pairs! {
     "KAFKA-14139": "--profile kafka-3.9-zk --brokers 3 --disk-losses 1 --fencings 1 --delays 2 \
         --late alter-partition --late fetch", "--defect KAFKA-14139" => "";
     // All proposed fixes, under every kind of fault but a lost disk.
-    "kafka-4.4-fixed": "--brokers 3 --faults 2", "--fixed all";
+    "kafka-4.4-fixed": "--brokers 3 --faults 2", "--profile kafka-4.4 --fixed all";
     // A follower truncates a log that has a committed record.
     "divergence-fixed": "--brokers 3 --records 2 --elections 1 --delays 2", "--fixed all";
     // A leader below `min.insync.replicas` proposes a member, while another replica is eligible.

@@ -2,7 +2,7 @@
 //!
 //! A run has too many appends and acknowledgements to keep. [`WriteFilter`] sees them all, and returns a [`Write`]
 //! for the notable ones, such as a retried batch. The narrator turns those into the steps of a story.
-//! A *stint* is the records that one leader appended in one epoch.
+//! [`StintId`](isrlab_protocol::StintId) defines a stint.
 
 use std::collections::BTreeMap;
 

@@ -334,7 +334,10 @@ fn other_partitions(
 fn describe_violation(check: &Check, violation: &Violation) -> (String, String) {
     let property = &check.name;
     let cause = check.cause_label().unwrap_or_default();
-    let partition = &violation.partition;
+    let subject = match violation.broker {
+        Some(id) => format!("the shutdown of broker {id}"),
+        None => violation.partition.clone(),
+    };
     if let Some(invariant) = &violation.invariant {
         return (
             format!("The invariant {property} is violated"),
@@ -363,7 +366,7 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
     (
         format!("{property} is violated{records} (cause: {cause})"),
         format!(
-            "So {partition} violates \"{}\"{records}, {} {}. {}{allowance}",
+            "So {subject} violates \"{}\"{records}, {} {}. {}{allowance}",
             check.sentence(),
             time_label(check),
             time(SimTime::from_nanos(violation.at_ns)),

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::format::{
-    ColumnDefinition, Millis, Place, TableDefinition, columns, doc, schema, text_field,
+    ColumnDefinition, MillisCell, Place, TableDefinition, columns, doc, schema, text_field,
 };
 
 /// One row is one change of a partition, a broker or a fault. The fields of [the events](#events)
@@ -21,7 +21,7 @@ use super::format::{
 #[schemars(rename = "events")]
 pub(crate) struct EventRow<'a> {
     /// Virtual time of the change.
-    time_ms: Option<Millis>,
+    time_ms: Option<MillisCell>,
     /// Its name and `kind`, as in `isr-shrink`.
     event: String,
     /// The topic, if the event is about a partition.
@@ -88,7 +88,7 @@ impl<'a> EventRow<'a> {
 
     /// Builds the row of one event. `fields` is the content of a serialised [`Change`] with this `name`.
     pub(crate) fn new(
-        time_ms: Option<Millis>,
+        time_ms: Option<MillisCell>,
         place: Option<Place<'a>>,
         name: &str,
         fields: &Value,
@@ -123,7 +123,7 @@ fn values(fields: &Value) -> Vec<String> {
         if let Some(stem) = name.strip_suffix("_ns")
             && let Some(nanos) = value.as_u64()
         {
-            set(&format!("{stem}_ms"), Millis(nanos).to_string());
+            set(&format!("{stem}_ms"), MillisCell(nanos).to_string());
         } else {
             set(name, text(value));
         }

@@ -24,7 +24,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::events::EventRow;
-use super::format::{ColumnDefinition, Digits, Millis, Place, TableDefinition, writer};
+use super::format::{ColumnDefinition, Digits, MillisCell, Place, TableDefinition, writer};
 use super::plan::{Identity, RowScope, identity_columns, omitted_columns};
 use super::results::{
     CellRow, CheckRow, DifferenceRow, FormulaRow, MapRow, ProducerRow, SeedValues, SummaryRow,
@@ -523,7 +523,7 @@ pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
             topic: &partition.topic,
             partition: partition.number as usize,
         });
-        let at = change.at_ns.map(Millis);
+        let at = change.at_ns.map(MillisCell);
         write_change(&mut rows, at, place, change.event, &change.fields).expect(IN_MEMORY);
     }
 

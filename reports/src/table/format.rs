@@ -128,11 +128,11 @@ pub(crate) struct Place<'a> {
 
 /// Nanoseconds, written as milliseconds with six decimals.
 #[derive(Clone, Copy, JsonSchema)]
-pub(crate) struct Millis(pub u64);
+pub(crate) struct MillisCell(pub u64);
 
-impl Display for Millis {
+impl Display for MillisCell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Millis(nanos) = *self;
+        let MillisCell(nanos) = *self;
         write!(f, "{}.{:06}", nanos / NANOS_PER_MS, nanos % NANOS_PER_MS)
     }
 }
@@ -154,7 +154,7 @@ impl Display for Digits {
     }
 }
 
-impl Serialize for Millis {
+impl Serialize for MillisCell {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
@@ -193,9 +193,9 @@ mod tests {
 
     #[test]
     fn milliseconds_keep_every_nanosecond() {
-        assert_eq!(Millis(20_030_000_000).to_string(), "20030.000000");
-        assert_eq!(Millis(1).to_string(), "0.000001");
-        assert_eq!(Millis(u64::MAX).to_string(), "18446744073709.551615");
+        assert_eq!(MillisCell(20_030_000_000).to_string(), "20030.000000");
+        assert_eq!(MillisCell(1).to_string(), "0.000001");
+        assert_eq!(MillisCell(u64::MAX).to_string(), "18446744073709.551615");
     }
 
     #[test]

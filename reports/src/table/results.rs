@@ -12,7 +12,7 @@ use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::format::{ColumnDefinition, Digits, Millis, TableDefinition, text_field};
+use super::format::{ColumnDefinition, Digits, MillisCell, TableDefinition, text_field};
 use crate::grid::Region;
 use crate::wording::{evidence, unit};
 
@@ -25,7 +25,7 @@ pub(crate) struct SummaryRow {
     outcome: Outcome,
     /// Virtual length of the run, without settling.
     #[serde(skip_serializing_if = "Option::is_none")]
-    duration_ms: Option<Millis>,
+    duration_ms: Option<MillisCell>,
     #[schemars(skip)]
     metrics: Vec<Option<String>>,
 }
@@ -51,7 +51,7 @@ impl SummaryRow {
         let metrics = METRICS.iter().filter(|metric| has_column(metric.name));
         SummaryRow {
             outcome,
-            duration_ms: has_column("duration_ms").then_some(Millis(record.duration_ns)),
+            duration_ms: has_column("duration_ms").then_some(MillisCell(record.duration_ns)),
             metrics: metrics
                 .map(|metric| record.metric(metric.id).map(metric_field))
                 .collect(),
@@ -62,7 +62,7 @@ impl SummaryRow {
 /// Formats a metric's value, with times in milliseconds.
 fn metric_field(value: MetricValue) -> String {
     match value {
-        MetricValue::Nanos(nanos) => Millis(nanos).to_string(),
+        MetricValue::Nanos(nanos) => MillisCell(nanos).to_string(),
         value => value.to_string(),
     }
 }
@@ -165,7 +165,7 @@ pub(crate) struct CheckRow<'a> {
     allowed_by: Option<&'a str>,
     /// Virtual time of the first violation. For `no-divergence` and `recovers`: when it was found,
     /// often at the end of the run.
-    time_ms: Option<Millis>,
+    time_ms: Option<MillisCell>,
     /// Records that the violation affects.
     records: Option<u64>,
     /// The values or the reason behind the status.
@@ -189,7 +189,7 @@ impl<'a> CheckRow<'a> {
             seed: total.seed,
             cause: check.cause.map_or("", |cause| cause.name()),
             allowed_by: violation.and_then(|violation| violation.allowed_by.as_deref()),
-            time_ms: violation.map(|violation| Millis(violation.at_ns)),
+            time_ms: violation.map(|violation| MillisCell(violation.at_ns)),
             records: violation.map(|violation| violation.records),
             evidence: text_field(&evidence(check)),
             place: text_field(&check.place),

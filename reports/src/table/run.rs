@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::events::{EventRow, text};
-use super::format::{Digits, Millis, Place, TableDefinition};
+use super::format::{Digits, MillisCell, Place, TableDefinition};
 use crate::run_log::{Impact, RunDetails};
 
 /// Returns the definitions of a run's tables. Some exist only if the cluster has a feature, such as a mirror.
@@ -54,9 +54,9 @@ pub(crate) fn tables(
 #[schemars(rename = "overview")]
 struct OverviewRow {
     /// Virtual time at which the interval begins.
-    time_ms: Millis,
+    time_ms: MillisCell,
     /// The length of the interval.
-    length_ms: Millis,
+    length_ms: MillisCell,
     /// The [metrics](#metrics), within the interval.
     records_offered: u64,
     /// The [metrics](#metrics), within the interval.
@@ -68,9 +68,9 @@ struct OverviewRow {
     /// The [metrics](#metrics), within the interval.
     records_read: u64,
     /// Waits of the records offered in the interval.
-    produce_wait_mean_ms: Option<Millis>,
+    produce_wait_mean_ms: Option<MillisCell>,
     /// Waits of the records offered in the interval.
-    produce_wait_max_ms: Option<Millis>,
+    produce_wait_max_ms: Option<MillisCell>,
     /// Offered records that still wait at the end. If any do, both waits are lower bounds.
     records_pending: u64,
     /// The highest number of such partitions.
@@ -87,17 +87,17 @@ struct OverviewRow {
 #[schemars(rename = "incidents")]
 struct IncidentRow {
     /// Its start and end.
-    from_ms: Millis,
+    from_ms: MillisCell,
     /// Its start and end.
-    until_ms: Millis,
+    until_ms: MillisCell,
     /// The ids of the brokers that stopped, paused or were fenced.
     brokers: String,
     /// Number of partitions that it affected.
     partitions: usize,
     /// The longest outage of a partition.
-    unavailable_max_ms: Millis,
+    unavailable_max_ms: MillisCell,
     /// The longest wait of a record; 0 if none waited for more than a second.
-    produce_wait_max_ms: Millis,
+    produce_wait_max_ms: MillisCell,
     /// Why records waited: the faults, the reasons from the longest to the shortest, the settings that ended an outage, and the producers if only some waited that long. After `event limit reached`, later events may be missing.
     reasons: String,
     /// Failed attempts to send a batch to these partitions.
@@ -118,7 +118,7 @@ struct IncidentRow {
 #[schemars(rename = "isr_changes")]
 pub(crate) struct IsrRow<'a> {
     /// Virtual time of the change.
-    time_ms: Option<Millis>,
+    time_ms: Option<MillisCell>,
     #[schemars(flatten)]
     place: Place<'a>,
     /// `shrink` or `expand`.
@@ -185,7 +185,7 @@ struct LatencyRow {
     /// `acknowledged`, even if the records were lost later; `failed`; or still `pending` when the run ended.
     delivery: &'static str,
     /// The latency, rounded up by at most 0.1 %.
-    latency_ms: Option<Millis>,
+    latency_ms: Option<MillisCell>,
     /// The number of records.
     records: u64,
     /// The cumulative distribution function (CDF): the fraction of all records that were acknowledged within `latency_ms`.
@@ -199,7 +199,7 @@ struct LatencyRow {
 #[schemars(rename = "timestamps")]
 struct TimestampRow<'a> {
     /// Virtual time at which the leader handled the batch.
-    time_ms: Millis,
+    time_ms: MillisCell,
     #[schemars(flatten)]
     place: Place<'a>,
     /// The record's offset.
@@ -230,7 +230,7 @@ struct TimestampRow<'a> {
 #[schemars(rename = "lag")]
 struct LagRow<'a> {
     /// Virtual time of the sample.
-    time_ms: Millis,
+    time_ms: MillisCell,
     /// The topic. Empty for the sum of several partitions.
     topic: Option<&'a str>,
     /// The partition of the topic, from 0. Empty for a sum.
@@ -270,7 +270,7 @@ struct LagRow<'a> {
 #[schemars(rename = "utilisation")]
 struct UtilisationRow {
     /// Virtual time of the sample.
-    time_ms: Millis,
+    time_ms: MillisCell,
     /// Its name.
     resource: String,
     /// Mean rate since the previous sample.
@@ -304,7 +304,7 @@ pub(crate) fn write_event(
     at: SimTime,
     event: &Event<'_>,
 ) -> Result<(), RunError> {
-    let time_ms = Millis(at.as_nanos());
+    let time_ms = MillisCell(at.as_nanos());
     let place = |index: PartitionIndex| place_of(cell, index);
     let known = |offset: i64| (offset >= 0).then_some(offset);
 
@@ -369,7 +369,7 @@ pub(crate) fn write_event(
 fn write_simulated_change(
     rows: &mut impl Rows,
     cell: &Cell,
-    time_ms: Millis,
+    time_ms: MillisCell,
     change: &Change,
 ) -> Result<(), RunError> {
     // A change is serialised as an object with one entry: `{ name: fields }`.
@@ -388,7 +388,7 @@ fn write_simulated_change(
 /// Writes the rows of a serialised `Change`. Missing fields stay empty. Only real logs have a `status`.
 pub(crate) fn write_change(
     rows: &mut impl Rows,
-    time_ms: Option<Millis>,
+    time_ms: Option<MillisCell>,
     place: Option<Place<'_>>,
     name: &str,
     fields: &Value,
@@ -432,7 +432,7 @@ pub(crate) fn write_change(
 /// Writes a row for each record of a batch whose timestamps a leader has checked.
 fn write_timestamps(
     rows: &mut impl Rows,
-    time_ms: Millis,
+    time_ms: MillisCell,
     place: Place<'_>,
     check: &TimestampCheck<'_>,
 ) -> Result<(), RunError> {
@@ -476,7 +476,7 @@ fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Res
     for step in latencies.steps() {
         rows.push(LatencyRow {
             delivery: "acknowledged",
-            latency_ms: Some(Millis(step.latency_ns)),
+            latency_ms: Some(MillisCell(step.latency_ns)),
             records: step.records,
             cumulative_fraction: Some(Digits(step.cumulative_fraction)),
         })?;
@@ -507,18 +507,18 @@ fn write_overview(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError
     let overview = &run.summary.history.overview;
     for (time, interval) in overview.iter().chain(overview.settling()) {
         rows.push(OverviewRow {
-            time_ms: Millis(time.start),
-            length_ms: Millis(time.end - time.start),
+            time_ms: MillisCell(time.start),
+            length_ms: MillisCell(time.end - time.start),
             records_offered: interval.offered,
             records_acked: interval.acknowledged,
             records_failed: interval.failed,
             records_lost: interval.lost,
             records_read: interval.read,
-            produce_wait_mean_ms: interval.wait_mean().map(|wait| Millis(wait.as_nanos())),
+            produce_wait_mean_ms: interval.wait_mean().map(|wait| MillisCell(wait.as_nanos())),
             // Without a mean no wait was measured, so there is no maximum either.
             produce_wait_max_ms: interval
                 .wait_mean()
-                .map(|_| Millis(interval.wait_max.as_nanos())),
+                .map(|_| MillisCell(interval.wait_max.as_nanos())),
             records_pending: interval.pending,
             under_replicated_partitions: interval.partitions.under_replicated,
             offline_partitions: interval.partitions.offline,
@@ -536,12 +536,12 @@ fn write_incidents(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunErro
         let partitions = incident.episodes.iter().map(|episode| &episode.partition);
 
         rows.push(IncidentRow {
-            from_ms: Millis(impact.time.start),
-            until_ms: Millis(impact.time.end),
+            from_ms: MillisCell(impact.time.start),
+            until_ms: MillisCell(impact.time.end),
             brokers: brokers.sorted().dedup().join(";"),
             partitions: partitions.unique().count(),
-            unavailable_max_ms: Millis(impact.unavailable_ns),
-            produce_wait_max_ms: Millis(impact.wait_ns),
+            unavailable_max_ms: MillisCell(impact.unavailable_ns),
+            produce_wait_max_ms: MillisCell(impact.wait_ns),
             reasons: impact.reasons.iter().join(";"),
             produce_errors: impact.errors.values().sum(),
             produce_error_names: impact.errors.keys().join(";"),

@@ -211,7 +211,7 @@ fn violated_properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             .find(|other| other.key() == check.key() && other.status == check.status);
         match same.and_then(|same| same.violation.as_mut()) {
             Some(sum) => {
-                sum.partitions += 1;
+                sum.partitions += u64::from(found.broker.is_none());
                 sum.records += found.records;
             }
             None => checks.push(check),

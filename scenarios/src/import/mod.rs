@@ -864,8 +864,8 @@ impl Properties {
 
     /// Compares a setting that is not simulated with its [`fixed_default`], and records it as unused if they differ.
     ///
-    /// Returns 1 if `default` is given, because only settings that could change the result have a listed default.
-    /// Otherwise returns 0.
+    /// Returns the number of compared settings, for the caller's total: 1, or 0 if the setting has no listed `default`.
+    /// Only settings that could change the result have a listed default.
     fn check_default(
         &mut self,
         owner: Owner,

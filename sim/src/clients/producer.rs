@@ -12,11 +12,12 @@ use std::ops::Range;
 use super::ClientContext;
 use super::arrivals::ArrivalSchedule;
 use crate::engine::{self, SimTime, Streams};
-use crate::event::{Batch, Cause, Evidence, RecordEvent, Stream};
+use crate::event::{Batch, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
 use crate::summary::{RunSummary, WaitEnd};
+use crate::suspects::{Clue, suspected_cause};
 use isrlab_protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, ProducerTimer, RequestKind,
     Shortage, SizeLimit, StickyPartitioner,
@@ -25,7 +26,6 @@ use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{
     Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Acks, ProduceError};
 
 /// A producer's client, with the load that its application offers.
@@ -452,7 +452,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.end_wait(partition, WaitEnd::MissedGap);
 
         let partition = self.stream(partition).partition;
-        let cause = Cause::Defect(Defect::ExpiredFirstAttempt);
+        let cause = suspected_cause(Clue::MissedSequenceGap);
         self.cx.emit(Evidence::Stalled { partition, cause });
     }
 

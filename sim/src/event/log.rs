@@ -1,6 +1,6 @@
 //! A copy of a replica's log, stored as ranges of offsets.
 //!
-//! A *stint* is the records that one leader appended in one epoch. A [`Span`] is a range of offsets within one
+//! [`StintId`](isrlab_protocol::StintId) defines a stint. A [`Span`] is a range of offsets within one
 //! stint. Two logs have the same record at an offset if their spans there have the same stint.
 
 use isrlab_protocol::Offset;

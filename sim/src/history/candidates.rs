@@ -13,6 +13,7 @@ use super::replicas::Removed;
 use super::{HistoryChecker, IncompleteCandidate};
 use crate::engine::SimTime;
 use crate::event::{Allowance, Cause, Evaluation, LeaderChange, PartitionIndex, Span};
+use crate::suspects::{Clue, suspect_in_any_version};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, ReplicaSlot};
@@ -47,7 +48,7 @@ impl HistoryChecker {
         }
 
         let was_removed = history.replicas.candidates.removed.contains(slot);
-        let defect = was_removed.then_some(Defect::RemovedReplicaElected);
+        let defect = suspect_in_any_version(Clue::ElectedRemovedReplica).filter(|_| was_removed);
         for (span, cause) in history.losses_if_elected(broker, defect, &missing, self.now) {
             let reported = &mut self.partitions[partition].incomplete_by;
             if reported.contains(&cause) {

@@ -17,8 +17,8 @@
 use super::loss::{Loss, allowance};
 use super::replicas::{Affected, EventOrder, Removed, Tenure};
 use crate::event::{Cause, Removal};
-use crate::suspects::{Clue, suspect};
-use isrlab_protocol::profile::{Defect, Defects};
+use crate::suspects::{Clue, suspected_cause};
+use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Acks, Offset, StintId};
 
 /// The rules, in the order in which they are tried. The first match names the cause, so the rules with the most direct
@@ -47,9 +47,8 @@ pub(super) fn cause_of_loss(loss: &Loss) -> Cause {
         Some(cause) if is_fault(cause) && lacked_spare_copy(loss) => {
             suspected_cause(Clue::CompletedBelowMinIsr)
         }
-        cause => cause,
+        cause => cause.unwrap_or(Cause::Unknown),
     }
-    .unwrap_or(Cause::Unknown)
 }
 
 /// Returns the cause of a divergence, in which two replicas have different records at the same offset.
@@ -311,7 +310,7 @@ fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
     match removed.reason {
         Removal::Truncation(defect) => defect.map(Cause::Defect),
         Removal::Reassignment => None,
-        Removal::LastIsrMember => suspected_cause(Clue::LastMemberDeletedLog),
+        Removal::LastIsrMember => Some(suspected_cause(Clue::LastMemberDeletedLog)),
         Removal::PowerLoss | Removal::DiskLoss if had_intact && !is_risk_chosen(loss) => None,
         Removal::PowerLoss | Removal::DiskLoss if led_as_last_member(loss, removed) => {
             Some(Cause::LastReplicaStanding)
@@ -395,10 +394,4 @@ fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
                 && removed.reason == Removal::Reassignment
                 && steps.contains(&removed.step)
         })
-}
-
-/// Returns the bug that `clue` points to. The history checker does not know the version, so it assumes every bug.
-fn suspected_cause(clue: Clue) -> Option<Cause> {
-    let every_bug = Defects::default().with(&Defect::ALL);
-    suspect(clue, every_bug).map(Cause::Defect)
 }

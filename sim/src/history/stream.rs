@@ -14,6 +14,7 @@ use smallvec::SmallVec;
 use super::offers::{Offer, Offers};
 use crate::engine::SimTime;
 use crate::event::{Batch, Log, Span};
+use crate::suspects::{Clue, suspect_in_any_version};
 use isrlab_protocol::profile::Defect;
 
 /// The result of a batch, as its producer reported it.
@@ -171,9 +172,9 @@ impl StreamHistory {
         if !is_renumbered {
             None
         } else if batch.first < state.misrouted_end {
-            Some(Defect::RebootstrapDuplicates)
+            suspect_in_any_version(Clue::RenumberedAfterFormerLeader)
         } else {
-            Some(Defect::RenumberedDuplicates)
+            suspect_in_any_version(Clue::RenumberedStoredBatch)
         }
     }
 
@@ -183,7 +184,7 @@ impl StreamHistory {
         let state = self.irregularities.get_or_insert_default();
         let overtook = |append: &Append| append.first > batch.first && log.overlaps(append.span);
         let was_overtaken = state.unchecked.iter().any(overtook);
-        was_overtaken.then_some(Defect::Kafka14359)
+        suspect_in_any_version(Clue::OvertakenByUncheckedBatch).filter(|_| was_overtaken)
     }
 
     /// Whether `log` has the newest append, or an open batch that starts after the record `first`.

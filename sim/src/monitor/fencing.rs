@@ -16,11 +16,11 @@
 use super::{Monitor, Reporter};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{Cause, Evaluation};
+use crate::suspects::{self, Clue};
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::controller::kraft::SessionRule;
 use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
 use isrlab_protocol::node::{Config, ControllerNode};
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 
 /// ZooKeeper ends sessions at multiples of its `tickTime`, which has this default.
@@ -162,11 +162,8 @@ impl Monitor {
 
 /// Returns the known cause of a violation. A repetition with its fix must still confirm it.
 fn suspect(config: &Config) -> Cause {
-    if config.profile.defects.contains(Defect::Kafka18138) {
-        Cause::Defect(Defect::Kafka18138)
-    } else {
-        Cause::Unknown
-    }
+    suspects::suspect(Clue::FencedLate, config.profile.defects)
+        .map_or(Cause::Unknown, Cause::Defect)
 }
 
 /// Returns the partition under which a broker's result is reported: the first with a replica there, or else the first.

@@ -24,9 +24,9 @@ use super::streak::{Fetch, Streak};
 use super::{Monitor, Reporter};
 use crate::engine::SimTime;
 use crate::event::{Cause, Evaluation};
+use crate::suspects::Clue;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::{ObservedFollower, Property, Subject};
 use isrlab_protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
 
@@ -368,7 +368,7 @@ impl Monitor {
             return;
         };
 
-        // These members cannot time out until the broker has led for `replica.lag.time.max.ms`. Until then, keeping
+        // No ISR member can time out until the broker has led for `replica.lag.time.max.ms`. Until then, keeping
         // a member does not test the rule, so record only the removals.
         let is_first_lag_time =
             clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max;
@@ -396,16 +396,15 @@ impl Monitor {
     /// Returns why a leader has removed a follower that keeps up.
     fn cause_of_removal(&self, replica: &Replica, slot: ReplicaSlot, out: &Reporter<'_>) -> Cause {
         let settings = &out.config.leader;
-        let has_old_rule = out.config.profile.defects.contains(Defect::Kafka4485);
 
         // The old rule removes a follower if none of its fetches has started at the log end within the lag time.
         let last_idle_fetch =
             self.partitions[replica.partition()].membership.followers[slot].last_idle_fetch;
         let caught_up = last_idle_fetch.max(replica.state().follower(slot).last_caught_up);
-        if has_old_rule && clock_ms(out.now) - caught_up > settings.lag.time_max {
-            Cause::Defect(Defect::Kafka4485)
-        } else {
-            Cause::Unknown
+        let is_late = clock_ms(out.now) - caught_up > settings.lag.time_max;
+        match out.suspect(Clue::RemovedFollowerThatKeptUp) {
+            Some(defect) if is_late => Cause::Defect(defect),
+            _ => Cause::Unknown,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Evaluates the properties of [`PartitionView`] at each sampling time, for expectations with `at`.
 //!
 //! The history checker judges a whole run. This file instead stores which properties a partition violated at a given
-//! time. A *stint* is the records that one leader appended in one epoch.
+//! time. [`StintId`](isrlab_protocol::StintId) defines a stint.
 
 use crate::engine::SimTime;
 use isrlab_protocol::properties::Property;

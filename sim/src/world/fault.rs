@@ -179,7 +179,9 @@ impl Fault {
         }
     }
 
-    /// Returns the event that begins an occurrence. A [`FaultEffect::Hold`] first waits for the message to delay.
+    /// Returns the event that begins an occurrence of the fault.
+    ///
+    /// A [`FaultEffect::Hold`] starts only when the message that it will delay is sent.
     fn first_event(&self, index: u32) -> Scheduled {
         match self.spec.effect {
             FaultEffect::Hold { .. } => Scheduled::AwaitMessage(index),

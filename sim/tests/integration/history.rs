@@ -1,5 +1,7 @@
 //! The history checker on hand-written histories. `runner/tests/integration/history.rs` tests it on random runs.
 
+use std::collections::BTreeSet;
+
 use isrlab_protocol::client::Shortage;
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
@@ -200,6 +202,20 @@ impl Script {
             .map(|violation| (violation.property, violation.cause, violation.allowed_by))
             .collect()
     }
+}
+
+#[test]
+fn a_missed_shutdown_names_its_broker() {
+    let (mut script, _) = Script::new();
+    script.event(Evidence::ShutdownMissed { broker: 3 });
+    script.event(Evidence::ShutdownMissed { broker: 2 });
+
+    let violations = script.checker.finish(at_ms(100_000)).violations;
+    let missed = violations
+        .iter()
+        .filter(|violation| violation.property == Property::ControllerActs);
+    let brokers: BTreeSet<_> = missed.filter_map(|violation| violation.broker).collect();
+    assert_eq!(brokers, [2, 3].into());
 }
 
 #[test]

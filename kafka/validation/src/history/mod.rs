@@ -660,7 +660,8 @@ impl<'a> PartitionHistory<'a> {
 
     /// Applies a change by the controller to the logs, and reports it.
     fn change(&mut self, old: &RecordedPartitionState, new: &RecordedPartitionState) {
-        // A replica that a leader adds to the ISR has that leader's log. The same change can end a reassignment.
+        // A replica that a leader adds to the ISR has that leader's log. This also holds if the same change
+        // completes a reassignment that removes the leader.
         let keeps_or_retires = |id: &i32| new.leader == Some(*id) || !new.replicas.contains(id);
         if let Some(leader) = old.leader.filter(keeps_or_retires) {
             let log = self.logs[&leader].clone();

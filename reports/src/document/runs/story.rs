@@ -21,6 +21,11 @@ pub(crate) fn section(results: &PlanResults, details: &Details) -> Section {
         let Some(violation) = check.violation.as_deref() else {
             continue;
         };
+        // A story follows one partition, and a missed shutdown has no partition.
+        if violation.broker.is_some() {
+            continue;
+        }
+
         let steps = steps_to(run.logged(&results.plan), check, &violation.partition);
         if steps.is_empty() {
             continue;

@@ -13,7 +13,7 @@ use crate::verdicts::check::RunDigest;
 use crate::verdicts::explanation::{Explanation, RunDifference};
 
 impl Experiment<'_, '_> {
-    /// Repeats the `runs` in which `check` failed with the [suspected bugs](Self::suspects) fixed, and adds the result
+    /// Fixes the [suspected bugs](Self::suspects), repeats the `runs` in which `check` failed, and adds the result
     /// to `explanation`.
     pub(super) fn test_bugs(
         &mut self,

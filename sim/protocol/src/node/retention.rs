@@ -8,7 +8,7 @@
 //! of it. For example, two appends of ten records leave the states `0..10` and `0..20`. A log that is
 //! truncated to offset 10 uses the first. Old states are thinned out to save memory.
 //!
-//! - A *stint* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! - [`StintId`] defines a stint.
 //! - *Stored* records exist before the run starts. Their segments are computed on demand.
 //! - The *true time* (`now`) is what a correct clock reads. A broker's `clock` and timestamps can be wrong.
 

@@ -3,7 +3,7 @@
 //! A segment has its own largest timestamp, and retention decides by that. A bug in it would excuse its own effect.
 //! So the check has this second record. To bound its memory, it keeps only the youngest batch of each segment.
 //!
-//! A *stint* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! [`StintId`] defines a stint.
 
 use std::collections::BTreeMap;
 

@@ -16,19 +16,17 @@ use crate::engine::SimTime;
 use crate::event::reader::{Handback, SharePartitionEvent, ShareView};
 use crate::event::{Cause, Evaluation, LagParts, LagSample};
 use crate::spec::ShareGroupSpec;
+use crate::suspects::{Clue, suspected_cause};
 use crate::view::View;
 use isrlab_protocol::Offset;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::formula::{Formula, LagInputs};
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property::*;
 use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
 use isrlab_protocol::share::{
     MemberId, OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState,
     StateBatch, StateSummary,
 };
-
-const DELETED_IN_FLIGHT: Cause = Cause::Defect(Defect::DeletedInFlight);
 
 /// The group coordinator's last response, and when it read the inputs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,7 +112,10 @@ fn end_of(leader: &SharePartition, matches: fn(RecordState) -> bool) -> Offset {
 /// Checks that the leader waits for no deleted record. That is tested only after a deletion.
 fn check_skips_deleted(state: ShareView<'_>, judge: &mut Judge<'_>) {
     if state.leader.waits_for_deleted_record() {
-        judge.record(SkipsDeleted, Evaluation::Violated(DELETED_IN_FLIGHT));
+        judge.record(
+            SkipsDeleted,
+            Evaluation::Violated(suspected_cause(Clue::DeletedRecordsInFlight)),
+        );
     } else if state.log_start > 0 {
         judge.record(SkipsDeleted, Evaluation::Held);
     }
@@ -327,7 +328,7 @@ impl ShareRecord {
             let falls_to_gap_search =
                 new_start < start && leader.bookkeeping().gap_search == Some(new_start);
             if falls_to_gap_search && excuse.is_none() {
-                self.suspect = DELETED_IN_FLIGHT;
+                self.suspect = suspected_cause(Clue::DeletedRecordsInFlight);
                 judge.record(StartOffsetNeverBack, Evaluation::Violated(self.suspect));
             } else {
                 judge.check(
@@ -398,7 +399,7 @@ impl ShareRecord {
                 {
                     reports.count_drained();
                     // This suspect explains only the missing lag, so it applies to this one check.
-                    round.suspect = Cause::Defect(Defect::Kafka20034);
+                    round.suspect = suspected_cause(Clue::ShareLagMissing);
                     let excuse = version_excuse.or(self.excuses.of(ReachesZero));
                     let holds = false;
                     reports.check(ReachesZero, holds, excuse, &mut round);

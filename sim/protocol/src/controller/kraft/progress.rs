@@ -8,7 +8,6 @@
 use super::partition::{BrokerList, LastKnownLeader, PartitionState};
 use super::rules::ReassignmentRule;
 use super::{BrokerHeartbeat, ControllerError, HeartbeatResponse, KraftController};
-use crate::TimeMs;
 use crate::controller::{BrokerIndex, PartitionIndex};
 
 /// The event after which an offline partition is judged.
@@ -56,19 +55,14 @@ impl KraftController {
         }
     }
 
-    /// Handles a heartbeat, and judges the response to a request to shut down.
-    pub(crate) fn judged_heartbeat(
+    /// Judges the `response` to a heartbeat for which [`Self::must_allow_shutdown`] was true.
+    pub(crate) fn judge_shutdown(
         &mut self,
-        now_ms: TimeMs,
-        heartbeat: &BrokerHeartbeat,
-    ) -> Result<HeartbeatResponse, ControllerError> {
-        let is_due = self.must_allow_shutdown(heartbeat);
-        let response = self.heartbeat(now_ms, heartbeat);
-        if is_due {
-            let is_allowed = response.is_ok_and(|response| response.should_shut_down);
-            self.record_duty(Duty::Shutdown(heartbeat.broker), is_allowed);
-        }
-        response
+        broker: BrokerIndex,
+        response: Result<HeartbeatResponse, ControllerError>,
+    ) {
+        let is_allowed = response.is_ok_and(|response| response.should_shut_down);
+        self.record_duty(Duty::Shutdown(broker), is_allowed);
     }
 
     /// Returns `Some(false)` if the state `new` leaves a reassignment open that could complete. Returns `Some(true)` if

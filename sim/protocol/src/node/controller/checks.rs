@@ -3,7 +3,8 @@
 //! The node calls [`verify`] whenever it publishes metadata records. No decision of the controller depends on a check.
 
 use crate::controller::kraft::{
-    Duty, LastKnownLeader, LeaderRecovery, MetadataChange, Occasion, PartitionState,
+    BrokerHeartbeat, Duty, LastKnownLeader, LeaderRecovery, MetadataChange, Occasion,
+    PartitionState,
 };
 use crate::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
 use crate::node::{Context, IsrAuthor, NodeEvent, Proposal, Symptom};
@@ -54,6 +55,11 @@ pub(super) fn verify(controller: &mut Controller, changes: &Changes, cx: &mut Co
     verify_partitions(controller, changes, cx);
     verify_no_exception(controller, changes, cx);
     verify_duties(controller, changes, cx);
+}
+
+/// Whether `controller-acts` requires that the response to this heartbeat lets its broker shut down.
+pub(super) fn must_allow_shutdown(controller: &Controller, heartbeat: &BrokerHeartbeat) -> bool {
+    matches!(controller, Controller::Kraft(kraft) if kraft.must_allow_shutdown(heartbeat))
 }
 
 /// Checks `current-partition-epoch`, if a leader's `proposal` has changed a partition that had the state `before`.

@@ -348,11 +348,12 @@ impl ControllerNode {
         });
 
         available?;
-        let now = TimeMs::from(cx.now);
-        match &mut self.state {
-            Controller::Kraft(controller) => controller.judged_heartbeat(now, &heartbeat),
-            zookeeper => zookeeper.heartbeat(now, &heartbeat),
+        let shutdown_is_due = checks::must_allow_shutdown(&self.state, &heartbeat);
+        let response = self.state.heartbeat(TimeMs::from(cx.now), &heartbeat);
+        if shutdown_is_due && let Controller::Kraft(controller) = &mut self.state {
+            controller.judge_shutdown(heartbeat.broker, response);
         }
+        response
     }
 
     /// Handles a metadata fetch from a broker's `process`. The fetch asks for the records after `offset`, or for a
