@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use isrlab_checker::trace::Value;
+use isrlab_checker::trace::VariableValue;
 use itertools::Itertools;
 
 /// Converts the first letter to upper case.
@@ -14,7 +14,7 @@ pub(crate) fn capitalize(text: &str) -> String {
 }
 
 /// Converts a number to a trace value, and `None` to the text `unknown`.
-pub(crate) fn or_unknown(value: Option<impl Into<Value>>) -> Value {
+pub(crate) fn or_unknown(value: Option<impl Into<VariableValue>>) -> VariableValue {
     value.map_or("unknown".into(), Into::into)
 }
 

@@ -3,7 +3,7 @@
 //! A counterexample shows a label and the *variables* for each step. The labels come from [`story`].
 //! The *conclusion* follows the last step. It says what is wrong, and gives the command that repeats the steps.
 
-use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
+use isrlab_checker::trace::{COMMAND_MARK, PathStep, Variable, VariableValue};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, StateEvaluation, variant_names};
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
@@ -165,8 +165,11 @@ impl Describe for ClusterModel {
             Variable::new("partition", story::leadership(nodes.partition())),
             Variable::new("replicas", story::assignment(nodes.partition())),
             Variable::new("min.insync.replicas", state.ledger.min_isr),
-            Variable::new("acknowledged", Value::set(acknowledged)),
-            Variable::new("delayed", Value::set(state.delayed().map(story::message))),
+            Variable::new("acknowledged", VariableValue::set(acknowledged)),
+            Variable::new(
+                "delayed",
+                VariableValue::set(state.delayed().map(story::message)),
+            ),
         ];
         variables.extend(nodes.iter().flat_map(|(id, _)| broker_variables(state, id)));
         variables
@@ -317,7 +320,7 @@ fn broker_variables(state: &State, id: BrokerIndex) -> [Variable; 4] {
     [
         ("process", process(state, id).into()),
         ("role", role.into()),
-        ("log", Value::seq(story::log(state, id))),
+        ("log", VariableValue::seq(story::log(state, id))),
         ("high watermark", leader.high_watermark().into()),
     ]
     .map(|(name, value)| Variable::new(format!("{}: {name}", broker(id)), value))

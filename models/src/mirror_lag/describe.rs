@@ -3,7 +3,7 @@
 //! The texts call the source task "mirror" and its lag meter "metric". The LRO is the last replicated offset.
 
 use isrlab_checker::Describe;
-use isrlab_checker::trace::{Value, Variable};
+use isrlab_checker::trace::{Variable, VariableValue};
 use itertools::Itertools;
 use stateright::Model;
 
@@ -159,14 +159,17 @@ impl Describe for MirrorLag {
             Variable::new("source: end offset", state.end()),
             Variable::new(
                 "source: records at",
-                Value::set(state.offsets(|entry| entry != SourceEntry::Gap)),
+                VariableValue::set(state.offsets(|entry| entry != SourceEntry::Gap)),
             ),
             Variable::new(
                 "target: has",
-                Value::set(state.offsets(|entry| entry == SourceEntry::InTarget)),
+                VariableValue::set(state.offsets(|entry| entry == SourceEntry::InTarget)),
             ),
             Variable::new("mirror: next offset", state.task.position()),
-            Variable::new("mirror: in flight", Value::set(state.unacknowledged())),
+            Variable::new(
+                "mirror: in flight",
+                VariableValue::set(state.unacknowledged()),
+            ),
             Variable::new("mirror: flushed offset", or_unknown(state.flushed_offset)),
             Variable::new("poll in flight", response(state.poll)),
         ];

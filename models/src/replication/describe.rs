@@ -3,7 +3,7 @@
 //! Texts count replicas from 1. The *quorum* is ZooKeeper. A *presumed leader* believes that it leads, and is the
 //! *true leader* if it is also in the quorum's epoch.
 
-use isrlab_checker::trace::{PathStep, Value, Variable};
+use isrlab_checker::trace::{PathStep, Variable, VariableValue};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
 use strum::IntoDiscriminant;
 
@@ -18,8 +18,8 @@ use crate::bit_set::indexes;
 use crate::text::counted;
 
 /// Converts a bit set of replica indexes into a set of replica numbers.
-fn isr_value(isr: u32) -> Value {
-    Value::set(indexes(isr).map(|member| member as u32 + 1))
+fn isr_value(isr: u32) -> VariableValue {
+    VariableValue::set(indexes(isr).map(|member| member as u32 + 1))
 }
 
 /// Writes a leader's number, or `none`. `leader` is an index plus 1, or 0 for none.
@@ -253,7 +253,7 @@ impl Describe for Replication {
             Variable::new("quorum: leader epoch", i64::from(view.quorum_epoch) - 1),
             Variable::new("quorum: leader", leader_text(view.quorum_leader)),
             Variable::new("quorum: ISR", isr_value(view.quorum_isr)),
-            Variable::new("requests", Value::seq(requests)),
+            Variable::new("requests", VariableValue::seq(requests)),
             Variable::new("records written", view.next_record),
         ];
 
@@ -261,7 +261,7 @@ impl Describe for Replication {
             let committed = indexes(view.committed).map(|id| id as u32);
             variables.push(Variable::new(
                 "records ever committed",
-                Value::set(committed),
+                VariableValue::set(committed),
             ));
         }
 
@@ -274,7 +274,7 @@ impl Describe for Replication {
                 Variable::new(name("leader"), leader_text(replica.leader)),
                 Variable::new(name("ISR"), isr_value(replica.isr)),
                 Variable::new(name("high watermark"), replica.high_watermark),
-                Variable::new(name("log"), Value::seq(records)),
+                Variable::new(name("log"), VariableValue::seq(records)),
             ]);
             if self.constants.crashes > 0 {
                 variables.push(Variable::new(

@@ -4,7 +4,7 @@
 //! The *summary* is the share coordinator's start offset and delivery complete count.
 
 use isrlab_checker::Describe;
-use isrlab_checker::trace::{Value, Variable};
+use isrlab_checker::trace::{Variable, VariableValue};
 use isrlab_protocol::formula::LagInput;
 use isrlab_protocol::share::RecordState;
 use stateright::Model;
@@ -217,14 +217,14 @@ impl Describe for ShareLag {
             Variable::new("leader: epoch", i64::from(state.leader_epoch)),
             Variable::new("leader: start offset", state.start_offset),
             Variable::new("leader: end offset", state.end_offset),
-            Variable::new("leader: records", Value::seq(records)),
+            Variable::new("leader: records", VariableValue::seq(records)),
             Variable::new(
                 "writes in flight",
-                Value::seq(state.writes.iter().map(write_text)),
+                VariableValue::seq(state.writes.iter().map(write_text)),
             ),
             Variable::new("persisted: start offset", state.persisted.start_offset),
             Variable::new("persisted: count", or_unknown(state.persisted.count)),
-            Variable::new("persisted: records", Value::set(persisted)),
+            Variable::new("persisted: records", VariableValue::set(persisted)),
             Variable::new("reported lag", or_unknown(self.lag_if_reported(state))),
             Variable::new("backlog", state.backlog()),
             Variable::new("previous lag", or_unknown(state.rises.last_lag())),

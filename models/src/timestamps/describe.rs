@@ -1,7 +1,7 @@
 //! Describes the counterexamples of the timestamp model: a label for each step, and the variables of each state.
 
 use isrlab_checker::Describe;
-use isrlab_checker::trace::{Value, Variable};
+use isrlab_checker::trace::{Variable, VariableValue};
 use isrlab_protocol::TimeMs;
 use itertools::Itertools;
 use stateright::Model;
@@ -117,7 +117,10 @@ impl Describe for TimestampModel {
             Variable::new("broker 2: clock", state.clocks[1].as_millis()),
             Variable::new("leader", broker(state.leader)),
             Variable::new("leader epoch", state.epoch),
-            Variable::new("log", Value::seq(state.records().iter().map(entry_text))),
+            Variable::new(
+                "log",
+                VariableValue::seq(state.records().iter().map(entry_text)),
+            ),
         ]
     }
 }

@@ -6,7 +6,7 @@
 use std::cmp::Ordering;
 
 use isrlab_checker::trace::{
-    COMMAND_MARK, Step, Trace, Value, Variable, VariableChange, ViolatedProperty,
+    COMMAND_MARK, Step, Trace, Variable, VariableChange, VariableValue, ViolatedProperty,
 };
 use itertools::Itertools;
 use maud::{Markup, html};
@@ -179,9 +179,9 @@ fn appended(change: &VariableChange) -> Option<String> {
 }
 
 /// Returns the elements of a list or a set; `None` for any other value.
-fn elements(value: &Value) -> Option<&[Value]> {
+fn elements(value: &VariableValue) -> Option<&[VariableValue]> {
     match value {
-        Value::Seq(values) | Value::Set(values) => Some(values.as_slice()),
+        VariableValue::Seq(values) | VariableValue::Set(values) => Some(values.as_slice()),
         _ => None,
     }
 }
@@ -197,9 +197,9 @@ fn difference(change: &VariableChange) -> Markup {
 }
 
 /// Formats a value, with brackets around both lists and sets.
-fn value_text(value: &Value) -> String {
+fn value_text(value: &VariableValue) -> String {
     match value {
-        Value::Seq(values) | Value::Set(values) => {
+        VariableValue::Seq(values) | VariableValue::Set(values) => {
             format!("[{}]", values.iter().map(value_text).join(", "))
         }
         other => other.to_string(),

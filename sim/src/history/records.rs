@@ -24,7 +24,9 @@ use super::stream::{AppendAnomalies, Copies, Outcome, StreamHistory};
 use super::waits::{Batching, Fate, Records};
 use super::{HistoryChecker, PartitionInfo, PartitionViolation, ProducerInfo};
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Batch, Cause, Evaluation, PartitionIndex, RecordEvent, Replica, Span, Stream};
+use crate::event::{
+    Batch, Cause, Evaluation, PartitionIndex, RecordEvent, ReplicaId, Span, Stream,
+};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset, ProduceError};
 
@@ -273,7 +275,7 @@ impl HistoryChecker {
 
     /// Handles a follower's append.
     #[inline(always)]
-    fn replicate(&mut self, Replica { partition, broker }: Replica, span: Span) {
+    fn replicate(&mut self, ReplicaId { partition, broker }: ReplicaId, span: Span) {
         let replicas = &mut self.partitions[partition].replicas;
         self.findings.records.diverged += replicas.fetch_past(broker);
         let is_contiguous = replicas.append(broker, span);
@@ -282,7 +284,7 @@ impl HistoryChecker {
 
     /// Commits the records below a serving leader's new high watermark.
     #[inline(always)]
-    fn commit(&mut self, Replica { partition, broker }: Replica, high_watermark: Offset) {
+    fn commit(&mut self, ReplicaId { partition, broker }: ReplicaId, high_watermark: Offset) {
         let PartitionHistory {
             replicas, commits, ..
         } = &mut self.partitions[partition];
@@ -573,7 +575,7 @@ impl HistoryChecker {
 
     /// Handles a leader that appends `batch` at the offsets of `span`.
     #[inline(never)]
-    fn append(&mut self, Replica { partition, broker }: Replica, &span: &Span, &batch: &Batch) {
+    fn append(&mut self, ReplicaId { partition, broker }: ReplicaId, &span: &Span, &batch: &Batch) {
         let producer = &mut self.producers[batch.stream.producer as usize];
         let history = &mut self.partitions[partition];
         let ProducerInfo {

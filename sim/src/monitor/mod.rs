@@ -99,7 +99,7 @@ impl Reporter<'_> {
     #[inline(always)]
     fn high_watermark(
         &mut self,
-        replica: event::Replica,
+        replica: event::ReplicaId,
         from: Offset,
         log: LogOffsets,
         role: ReplicaRole,
@@ -282,8 +282,8 @@ impl Monitor {
         config: &Config,
         partition: PartitionIndex,
         slot: ReplicaSlot,
-    ) -> event::Replica {
-        event::Replica {
+    ) -> event::ReplicaId {
+        event::ReplicaId {
             partition,
             broker: self.ids[config.partitions[partition].hosts[slot].broker],
         }
@@ -372,7 +372,7 @@ impl Monitor {
         self.lags.on_event(event);
 
         let broker_id = self.ids[broker];
-        let id = |replica: &Replica| event::Replica {
+        let id = |replica: &Replica| event::ReplicaId {
             partition: replica.partition(),
             broker: broker_id,
         };
@@ -642,7 +642,7 @@ impl Monitor {
                 .iter()
                 .filter(|replica| replica.state().is_leading());
             for leader in leading_replicas {
-                let replica = event::Replica {
+                let replica = event::ReplicaId {
                     partition: leader.partition(),
                     broker: self.ids[changed],
                 };

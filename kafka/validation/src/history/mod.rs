@@ -22,7 +22,7 @@ use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    PartitionIndex, PartitionStatus, RecordEvent, Removal, Replica, Span, Stream, Truncation,
+    PartitionIndex, PartitionStatus, RecordEvent, Removal, ReplicaId, Span, Stream, Truncation,
 };
 use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker, Recovery};
 use isrlab_sim::spec::{FaultEffect, ManualElection, OperatorCommand};
@@ -865,8 +865,8 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    fn replica(&self, broker: i32) -> Replica {
-        Replica {
+    fn replica(&self, broker: i32) -> ReplicaId {
+        ReplicaId {
             partition: self.partition,
             broker,
         }

@@ -6,7 +6,7 @@
 mod value;
 
 use serde::Serialize;
-pub use value::Value;
+pub use value::VariableValue;
 
 /// Begins a line of [`Trace::conclusion`] that is a shell command, and must not be wrapped.
 pub const COMMAND_MARK: &str = "$ ";
@@ -26,12 +26,12 @@ pub struct Variable {
     /// A name that is unique in the state. Related variables share a prefix, as in `replica 1: log`.
     pub name: String,
     /// The value in this state.
-    pub value: Value,
+    pub value: VariableValue,
 }
 
 impl Variable {
-    /// Takes a number, a boolean, a text or a [`Value`].
-    pub fn new(name: impl Into<String>, value: impl Into<Value>) -> Self {
+    /// Takes a number, a boolean, a text or a [`VariableValue`].
+    pub fn new(name: impl Into<String>, value: impl Into<VariableValue>) -> Self {
         Self {
             name: name.into(),
             value: value.into(),
@@ -45,9 +45,9 @@ pub struct VariableChange {
     /// See [`Variable::name`].
     pub name: String,
     /// The value in the previous step.
-    pub before: Value,
+    pub before: VariableValue,
     /// The value in this step, which differs from `before`.
-    pub after: Value,
+    pub after: VariableValue,
 }
 
 impl VariableChange {

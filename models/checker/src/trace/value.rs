@@ -8,7 +8,7 @@ use serde::Serialize;
 /// The value of a [`Variable`](super::Variable).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-pub enum Value {
+pub enum VariableValue {
     /// A number, such as an offset, an epoch or a count.
     Int(i64),
     /// A flag, shown as `true` or `false`.
@@ -16,27 +16,27 @@ pub enum Value {
     /// A text, shown without quotes.
     Text(String),
     /// An ordered list, such as a log.
-    Seq(Vec<Value>),
+    Seq(Vec<VariableValue>),
     /// A set, in display order.
-    Set(Vec<Value>),
+    Set(Vec<VariableValue>),
 }
 
-impl Value {
-    /// Returns a [`Value::Seq`] of the items.
+impl VariableValue {
+    /// Returns a [`VariableValue::Seq`] of the items.
     pub fn seq(items: impl IntoIterator<Item: Into<Self>>) -> Self {
         Self::Seq(items.into_iter().map(Into::into).collect())
     }
 
-    /// Returns a [`Value::Set`] of the items, in their order.
+    /// Returns a [`VariableValue::Set`] of the items, in their order.
     pub fn set(items: impl IntoIterator<Item: Into<Self>>) -> Self {
         Self::Set(items.into_iter().map(Into::into).collect())
     }
 }
 
-/// Implements `From` for each type, with the given variant of [`Value`].
+/// Implements `From` for each type, with the given variant of [`VariableValue`].
 macro_rules! conversions {
     ($($type:ty => $variant:ident),*) => {$(
-        impl From<$type> for Value {
+        impl From<$type> for VariableValue {
             fn from(value: $type) -> Self {
                 Self::$variant(value.into())
             }
@@ -46,7 +46,7 @@ macro_rules! conversions {
 
 conversions!(u8 => Int, u32 => Int, i64 => Int, bool => Bool, &str => Text, String => Text);
 
-impl fmt::Display for Value {
+impl fmt::Display for VariableValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Int(value) => write!(f, "{value}"),

@@ -3,7 +3,7 @@
 //! The Explorer is a web page on which the user steps through a model. It shows each state as a list of *variables*.
 //! A state has only relative offsets and capped ages, so they read like "the leader's log end − 2" and "5 s or more".
 
-use isrlab_checker::trace::{Value, Variable};
+use isrlab_checker::trace::{Variable, VariableValue};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults};
 
 use crate::isr::counter::Limit;
@@ -184,7 +184,7 @@ impl Describe for IsrModel {
                 "high watermark",
                 self.format_below_leo(state.high_watermark),
             ),
-            Variable::new("ISR", Value::set(members)),
+            Variable::new("ISR", VariableValue::set(members)),
             Variable::new(
                 "time until the leader looks for slow followers",
                 setting.time(until_check),

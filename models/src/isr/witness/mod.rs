@@ -17,7 +17,7 @@ pub(super) mod schedule;
 use std::ops::Range;
 
 use isrlab_checker::trace::{
-    Step, Trace, TraceMessage, Value, Variable, VariableChange, ViolatedProperty,
+    Step, Trace, TraceMessage, Variable, VariableChange, VariableValue, ViolatedProperty,
 };
 use isrlab_protocol::membership::CaughtUp;
 use isrlab_protocol::{IsrProfile, ReplicaSet};
@@ -360,7 +360,7 @@ impl Story<'_> {
         let mut state = vec![
             Variable::new(
                 "ISR",
-                Value::set(after.isr.iter().map(|slot| slot as i64 + 1)),
+                VariableValue::set(after.isr.iter().map(|slot| slot as i64 + 1)),
             ),
             Variable::new("high watermark", after.high_watermark),
         ];
