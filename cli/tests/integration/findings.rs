@@ -321,7 +321,7 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
     let not_found = listed - known;
 
     let losses = count(Bug::is_worst_loss);
-    let other_known = count(|bug| bug.is_known && bug.has_command() && !bug.is_worst_loss());
+    let repeatable_known = count(|bug| bug.is_known && bug.has_command());
 
     let in_list = [
         format!("lists {listed} bugs. You can reproduce {repeatable} of them"),
@@ -330,8 +330,8 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
     ];
     let in_readme = [
         format!("[{repeatable} bugs]({LIST})"),
-        format!("a real run for each. Of the {repeatable}, {losses} lose records"),
-        format!("{other_known} others were at least partly known"),
+        format!("{losses} of them lose records without a failed disk"),
+        format!("none of the {repeatable} bugs yet, and at least {repeatable_known} were already"),
     ];
 
     assert_says(LIST, &in_list);
@@ -401,12 +401,12 @@ fn the_range_of_errors_is_that_of_the_twenty_runs() {
         format!("a plain crash is {crash_error} off"),
     ];
     assert_says("README.md", &claims);
-    assert_says("docs/findings/validation.md", &claims);
+    assert_says("docs/method.md", &claims);
 }
 
 #[test]
-fn the_readme_has_fewer_than_1000_words() {
-    assert!(read("README.md").split_whitespace().count() < 1_000);
+fn the_readme_has_fewer_than_900_words() {
+    assert!(read("README.md").split_whitespace().count() < 900);
 }
 
 #[track_caller]

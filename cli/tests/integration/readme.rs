@@ -27,7 +27,9 @@ fn the_commands_of_all_pages_parse() {
 
 #[test]
 fn the_readme_works() {
-    let mut reader = PageFollower::new(&[]);
+    // The test of the formula below runs the whole map, and compares its figure.
+    let one_rate = "--vary producer.p.arrivals.rate=90/s --seeds 1 --duration 1s";
+    let mut reader = PageFollower::new(&[("isrlab sweep flapping-map", one_rate)]);
     reader.follow("README.md");
     reader.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
