@@ -276,7 +276,7 @@ fn some_rules_that_pass_the_model_do_no_harm() {
 #[ignore = "a large search: .ci/full searches"]
 fn all_single_changes_that_pass_the_model_do_no_harm() {
     let counts = compare(&single_changes(), 1_024);
-    assert_eq!(counts, [(0, 37), (1, 251), (3, 10)].into());
+    assert_eq!(counts, [(0, 37), (1, 250), (3, 11)].into());
 }
 
 #[test]
