@@ -235,13 +235,16 @@ fn trial_command(values: &ParameterValues) -> Option<String> {
         return None;
     }
 
-    let is_parameter = |argument: &&Argument| matches!(argument, Argument::Name(text) if text.starts_with("rule."));
     let mut command = format!("isrlab sweep {RULE_TRIAL}");
     for argument in values.arguments("rule") {
         command += &option_text("rule", argument);
     }
-    for argument in values.arguments("set").filter(is_parameter) {
-        command += &option_text("set", argument);
+    for argument in values.arguments("set") {
+        if let Argument::Name(assignment) = argument
+            && assignment.starts_with("rule.")
+        {
+            command += &option_text("set", argument);
+        }
     }
     Some(command + &version_options(values) + " --strict")
 }
