@@ -107,6 +107,25 @@ fn a_throttled_move_names_the_lists_of_kafkas_tool() {
 }
 
 #[test]
+fn the_lists_of_kafkas_tool_cover_every_moved_partition() {
+    let replay = "replay two-moves.toml --no-files";
+    let lists = "give the topic orders leader.replication.throttled.replicas = \"0:1,0:2,1:1,1:2\" and \
+        follower.replication.throttled.replicas = \"0:3,1:3\", and the topic clicks \
+        leader.replication.throttled.replicas = \"0:2\" and follower.replication.throttled.replicas = \"0:3\".";
+    run(replay)
+        .out_has("Here all replicas are throttled")
+        .out_has(lists);
+
+    let first_partition = "--set topic.orders.leader.replication.throttled.replicas=0:1,0:2";
+    run(&format!("{replay} {first_partition}"))
+        .out_has("Here orders-1 moves without a throttle")
+        .out_has(lists);
+
+    run(&format!("{replay} --set topic.clicks.partitions=11"))
+        .out_has("the current replicas of all its moved partitions");
+}
+
+#[test]
 fn batches_that_queue_name_the_far_follower() {
     let reason = "each needs a round trip to follower 3";
     run("replay far-follower.toml --no-files").out_has(reason);

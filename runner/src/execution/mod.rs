@@ -18,4 +18,5 @@ pub(crate) mod run;
 pub(crate) mod settling;
 pub(crate) mod statistic;
 pub(crate) mod sweep;
+mod throttle_lists;
 pub(crate) mod unvalidated;

@@ -13,7 +13,8 @@ use isrlab_sim::spec::{
     Node, OperatorCommand, PartitionAction, Target,
 };
 use isrlab_sim::summary::RunSummary;
-use itertools::Itertools;
+
+use super::throttle_lists;
 
 /// The fastest recorded network card, in bytes per second.
 const CARD_MAX: u64 = 5_000_000;
@@ -56,49 +57,12 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
         missing.insert(metadata_note.to_owned());
     }
 
-    missing.extend(throttle_lists_note(spec, summary));
+    missing.extend(throttle_lists::note(
+        spec,
+        summary,
+        started_faults(spec, summary),
+    ));
     missing
-}
-
-/// Describes the throttled replicas that Kafka's tool would list, if a throttle of all replicas held back a move.
-///
-/// The tool lists the current replicas of a partition as leaders, and the new ones as followers
-/// (`ReassignPartitionsCommand`).
-fn throttle_lists_note(spec: &ClusterSpec, summary: &RunSummary) -> Option<String> {
-    let has_lists = spec
-        .brokers
-        .iter()
-        .flat_map(|broker| &broker.throttled_replicas)
-        .any(|replica| replica.partition.is_some());
-    if has_lists || summary.throttled.is_empty() {
-        return None;
-    }
-
-    let moves = started_faults(spec, summary).filter_map(|fault| fault.effect.reassignment());
-    let targets: Vec<_> = moves.flat_map(|moves| &moves.targets).collect();
-    let &(&(topic, number), target) = targets.first()?;
-
-    let topic = &spec.topics[topic];
-    let current = &topic.partitions[number].replicas;
-    let pair = |id: &i32| format!("{number}:{id}");
-    let leaders = current.iter().map(pair).join(",");
-    let followers = target
-        .iter()
-        .filter(|id| !current.contains(id))
-        .map(pair)
-        .join(",");
-    let others = if targets.len() > 1 {
-        ", and add the other moved partitions"
-    } else {
-        ""
-    };
-    Some(format!(
-        "the throttled replicas that kafka-reassign-partitions lists. Here all replicas are throttled, and a real \
-        move can take much longer. To simulate the lists, give the topic {} \
-        leader.replication.throttled.replicas = \"{leaders}\" and \
-        follower.replication.throttled.replicas = \"{followers}\"{others}.",
-        topic.name
-    ))
 }
 
 /// Returns the faults that happened at least once in the run.
