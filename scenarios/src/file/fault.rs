@@ -104,7 +104,8 @@ pub struct Fault {
     /// it takes the place of that broker. Partitions that have it already are skipped. Default:
     /// none.
     pub add: Option<i32>,
-    /// A broker that loses its replicas of `topic`, or else of all topics.
+    /// A broker that loses its replicas of `topic`, or else of all topics. Without `add`, that lowers
+    /// the replication factor.
     ///
     /// `add` and `remove` apply to the result of the reassignments that are earlier both in the
     /// file and in time. Default: none.

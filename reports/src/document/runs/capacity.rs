@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use isrlab_runner::Fact;
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::summary::{Bottleneck, LimitKind, MetricId, OperationSummary};
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use crate::document::{Block, TableCell};
 use crate::group::grouped;
@@ -29,9 +29,10 @@ const FOLLOWER_BUFFER: &str = "replica.socket.receive.buffer.bytes";
 pub(crate) fn blocks(details: &Details, which_run: &str) -> Vec<Block> {
     let titles = ["bottleneck", "was the limit for", "more like it", "setting"];
     let table = details.table(titles, bottleneck_rows);
-    let main = details.notes(|run| main_bottleneck(run).into_iter().collect::<Vec<_>>());
+    let advice = details.notes(|run| buffer_advice(bottlenecks(run)).into_iter().collect());
+    let main = details.notes(main_bottleneck);
 
-    let mut blocks = vec![Block::verbose(table)];
+    let mut blocks = vec![Block::verbose(chain!(table, advice))];
     blocks.extend(main.into_iter().map(Block::brief));
     blocks.extend(details.notes(remarks));
 
@@ -72,20 +73,25 @@ fn bottleneck_rows(run: &RunDetails) -> Vec<[TableCell; 4]> {
     rows.collect()
 }
 
-/// Names the bottleneck that was the limit for the longest time.
-fn main_bottleneck(run: &RunDetails) -> Option<String> {
-    let longest = bottlenecks(run).max_by_key(|bottleneck| bottleneck.time)?;
+/// Names the bottleneck that was the limit for the longest time, with the advice for it.
+fn main_bottleneck(run: &RunDetails) -> Vec<String> {
+    let Some(longest) = bottlenecks(run).max_by_key(|bottleneck| bottleneck.time) else {
+        return Vec::new();
+    };
+
     let setting = human::in_brackets("", longest.setting.iter());
-    Some(format!(
+    let clause = format!(
         "the main bottleneck was {}{setting}, for {}",
         longest.name,
         measured(ms(longest.time.as_nanos()))
-    ))
+    );
+    chain!([clause], buffer_advice([longest])).collect()
 }
 
 /// Returns the clauses below the table of bottlenecks.
 fn remarks(run: &RunDetails) -> Vec<String> {
     let mut clauses = run.summary.operations.iter().map(operation).collect_vec();
+    clauses.extend(fewer_replicas(run));
     clauses.extend(blocked_followers(run));
 
     let has_limits = run.spec.has_limits() || !run.end_of_load().bottlenecks().is_empty();
@@ -96,7 +102,6 @@ fn remarks(run: &RunDetails) -> Vec<String> {
         clauses.extend(bystanders(run));
     }
 
-    clauses.extend(buffer_advice(run));
     clauses.extend(warning(run));
     clauses
 }
@@ -114,11 +119,12 @@ fn bottlenecks(run: &RunDetails) -> impl Iterator<Item = Bottleneck> {
     bottlenecks.into_iter()
 }
 
-/// Explains how to raise the limit, if a socket buffer was a bottleneck.
-fn buffer_advice(run: &RunDetails) -> Option<String> {
+/// Explains how to raise the limit, if one of the bottlenecks is a socket buffer.
+fn buffer_advice(bottlenecks: impl IntoIterator<Item = Bottleneck>) -> Option<String> {
     let advice = "the smaller of a connection's two buffers is its limit. On Linux, also raise net.core.rmem_max \
                   and net.core.wmem_max: they cap these settings, which is not simulated";
-    bottlenecks(run)
+    bottlenecks
+        .into_iter()
         .any(|bottleneck| bottleneck.kind == LimitKind::SocketBuffer)
         .then(|| advice.to_owned())
 }
@@ -154,6 +160,26 @@ fn operation(operation: &OperationSummary) -> String {
             human::count(operation.steps_completed)
         ),
     }
+}
+
+/// Names the operations that lower a replication factor, as `remove` without `add` does.
+fn fewer_replicas(run: &RunDetails) -> impl Iterator<Item = String> {
+    run.summary.operations.iter().filter_map(|operation| {
+        let name = &operation.name;
+        let fault = run.spec.faults.iter().find(|fault| fault.name == *name)?;
+        let targets = &fault.effect.reassignment()?.targets;
+
+        let reduced = targets.iter().filter(|&(&(topic, number), target)| {
+            target.len() < run.spec.topics[topic].partitions[number].replicas.len()
+        });
+        let count = reduced.count();
+        (count > 0).then(|| {
+            format!(
+                "\"{name}\" gives {} fewer replicas than at the start",
+                counted(count, "partition")
+            )
+        })
+    })
 }
 
 /// Compares the offered and the appended bytes per second, if the run was overloaded.
