@@ -16,7 +16,7 @@ const HEAD_BYTES: u64 = 64 * 1024;
 /// A kind of input that one of the commands reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
-    /// TOML with a `title`, a `[[topic]]` or `[settings]`.
+    /// TOML with a `title`, a list of topics or `[settings]`.
     Scenario,
     /// TOML with the keys of one `[[rule]]`, for `--rule`.
     Rule,
@@ -72,9 +72,10 @@ impl FileKind {
                 && SchemaNode::root().key(key).is_none()
                 && key != "name"
         };
+        let has_topics = has_line("[[topic]]") || has_line("topic = [");
 
         // The order matters: a scenario can also have invariants, and a log can list settings.
-        if keys().any(|key| key == "title") || has_line("[[topic]]") || has_line("[settings]") {
+        if keys().any(|key| key == "title") || has_topics || has_line("[settings]") {
             Some(FileKind::Scenario)
         } else if keys().any(is_rule_key) {
             Some(FileKind::Rule)

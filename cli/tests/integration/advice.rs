@@ -237,7 +237,7 @@ fn an_unreported_lag_passes_no_limit_below_the_backlog() {
 #[test]
 fn a_loss_names_the_replica_that_the_last_known_leader_passed_over() {
     replay("last-known-leader.toml").out_has(
-        "broker 1 had them, and truncated them after broker 2 was elected as the last known leader",
+        "broker 1 truncated its copies after broker 2 was elected as the last known leader",
     );
 }
 

@@ -316,6 +316,18 @@ fn notes_name_a_misspelt_setting_and_the_right_controller() {
 }
 
 #[test]
+fn a_scenario_without_a_title_is_still_a_scenario() {
+    let lab = lab();
+    lab.write(
+        "s.toml",
+        "duration = '1s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]\n",
+    );
+    lab.run_line("isrlab replay s.toml")
+        .code(2)
+        .err_has("title");
+}
+
+#[test]
 fn a_file_for_another_command_names_that_command() {
     let lab = lab();
     lab.write(

@@ -163,7 +163,7 @@ fn violation_check(
         candidate.to_string()
     } else if let Some((holder, leader)) = findings.passed_over(found) {
         format!(
-            "broker {holder} had them, and truncated them after broker {leader} was elected as the last known leader"
+            "broker {holder} truncated its copies after broker {leader} was elected as the last known leader"
         )
     } else if found.cause == Cause::Unknown
         && matches!(
