@@ -128,6 +128,9 @@ fn failures() -> impl Strategy<Value = Case> {
             file.fixed = vec![Fix::Of(Defect::Kafka3410), Fix::Of(Defect::Kafka2729)];
             // A producer before 4.2 never gets a batch of the default size below a lower limit (KAFKA-8350).
             file.topics[0].max_message_bytes = None;
+            // Under a low throttle, a follower can need longer than the rest of the run to catch up.
+            let settings = file.settings.get_or_insert_default();
+            settings.retain(|name| !name.ends_with(".replication.throttled.rate"));
             for producer in &mut file.producers {
                 producer.settings.set("acks", Acks::All);
                 // Small requests can pile up for longer than the rest of the run.

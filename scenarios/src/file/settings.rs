@@ -64,6 +64,11 @@ impl Settings {
         self
     }
 
+    /// Keeps only the settings whose names `is_kept` accepts.
+    pub fn retain(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.0.retain(|name, _| is_kept(name));
+    }
+
     /// Returns the settings that start with `prefix`, without it.
     pub(crate) fn strip_prefix(&self, prefix: &str) -> Self {
         let strip = |(name, value): (&String, &Value)| {
