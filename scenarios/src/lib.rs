@@ -45,6 +45,7 @@ mod versions;
 
 pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
+pub use build::supported::{client_reads, has_effect};
 pub use changes::{ByDefault, Changes, key_value};
 pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownCheckName};
 pub use diagnostic::{Diagnostic, LoadError};

@@ -94,6 +94,20 @@ fn the_lag_of_a_share_group_is_tested_with_offset_resets_and_failing_jobs() {
     panic!("{with_reset} runs had a reset, and {with_failing_job} a failing job");
 }
 
+/// Clients before 2.7 have no timeout for connecting, and KRaft ignores unclean elections before 3.9.
+#[test]
+fn a_saved_scenario_has_no_unused_setting() {
+    let base = with_keys(&random_cluster(), &[("fuzz.safe", "false")]);
+    for profile in ["kafka-2.5", "kafka-3.5"] {
+        for seed in 0..16 {
+            let case = Case::draw(&base, &profile.parse().unwrap(), seed);
+            let saved = Scenario::parse(case.0.source_text(), "saved.toml").unwrap();
+            let unused = saved.unused_settings(&[]);
+            assert!(unused.is_empty(), "{unused:?}{case:?}");
+        }
+    }
+}
+
 #[test]
 fn no_drawn_value_replaces_or_hides_one_of_the_user() {
     let keys = [

@@ -14,7 +14,7 @@ use crate::diagnostic::Problem;
 use crate::file::{ClusterSettings, Settings};
 
 /// Returns false for a broker setting that the profile ignores, and true for all other keys.
-pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
+pub fn has_effect(key: &str, profile: &Profile) -> bool {
     match key {
         "replica.lag.max.messages" => {
             profile.isr_profile == IsrProfile::MaxMessages || profile.custom.is_some()
@@ -40,7 +40,7 @@ pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
 }
 
 /// Returns false for a setting that this version of the Java clients lacks, and true for all other keys.
-pub(crate) fn client_reads(key: &str, client: &ClientProfile) -> bool {
+pub fn client_reads(key: &str, client: &ClientProfile) -> bool {
     let rules = client.producer.rules;
     match key {
         "delivery.timeout.ms" => rules.delivery_timeout,

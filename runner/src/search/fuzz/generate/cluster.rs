@@ -10,6 +10,7 @@ use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::timestamp::{Compression, TimestampKey, TimestampType};
 use isrlab_protocol::{Acks, Profile};
 use isrlab_scenarios::file::*;
+use isrlab_scenarios::{client_reads, has_effect};
 use isrlab_sim::engine::{Distribution, SimDuration};
 
 use super::FuzzRandom;
@@ -181,6 +182,32 @@ pub(crate) fn draw_small(
     file.consumers.clear();
     file.mirrors.clear();
     file.share_groups.clear();
+}
+
+/// Removes the drawn settings that the brokers or clients ignore. A replay of the saved scenario would report them as
+/// unused. `own` is the user's scenario, whose settings stay.
+pub(crate) fn drop_ignored_settings(
+    file: &mut ScenarioFile,
+    own: &ScenarioFile,
+    profile: &Profile,
+) {
+    let is_own = |key: &str| {
+        own.settings
+            .as_ref()
+            .is_some_and(|settings| settings.has(key))
+    };
+    if let Some(settings) = &mut file.settings {
+        settings.retain(|key| is_own(key) || has_effect(key, profile));
+    }
+
+    for producer in &mut file.producers {
+        let client = producer
+            .client_version
+            .map_or(ClientProfile::of_brokers(profile), |version| {
+                version.profile
+            });
+        producer.settings.retain(|key| client_reads(key, &client));
+    }
 }
 
 /// Lets the values of the user's scenario, `own`, take precedence over those that were drawn for `file`.

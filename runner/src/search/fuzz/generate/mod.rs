@@ -215,6 +215,7 @@ impl Generator {
                     self.draw_cluster(&mut file, &mut kinds, seed, random);
                 }
                 cluster::keep_own_values(&mut file, &self.template);
+                cluster::drop_ignored_settings(&mut file, &self.template, &self.profile);
             }
             faults.extend(noise);
         }
