@@ -44,6 +44,7 @@ mod sweep;
 mod versions;
 
 pub use build::InputFile;
+pub use build::clients::client_profile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use build::supported::{client_reads, has_effect};
 pub use changes::{ByDefault, Changes, key_value};

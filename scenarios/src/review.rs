@@ -12,6 +12,7 @@ use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::timestamp::Compression;
 use itertools::Itertools;
 
+use crate::build::clients::client_profile;
 use crate::build::supported::{client_reads, has_effect, has_setting};
 use crate::build::{Blueprint, range_notes};
 use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings, property_value};
@@ -206,12 +207,8 @@ impl Scenario {
             )
         };
 
-        let client_under = |profile| {
-            version.map_or(ClientProfile::of_brokers(profile), |version| {
-                version.profile
-            })
-        };
-        let mut clients = self.selected().iter().map(client_under);
+        let profiles = self.selected().iter();
+        let mut clients = profiles.map(|profile| client_profile(version, profile));
         let is_read = clients.any(|client| client_reads(key, &client));
         if is_read || has_value(&defaults, key, &entry.value.text) {
             return None;

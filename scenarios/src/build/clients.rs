@@ -414,7 +414,7 @@ pub(super) fn producers_under(
 }
 
 /// Returns the client profile of `client.version`, or else that of the brokers' version.
-fn client_profile(version: Option<ClientVersion>, brokers: &Profile) -> ClientProfile {
+pub fn client_profile(version: Option<ClientVersion>, brokers: &Profile) -> ClientProfile {
     version.map_or(ClientProfile::of_brokers(brokers), |version| {
         version.profile
     })

@@ -28,7 +28,7 @@
 //! one partition at one time.
 
 mod brokers;
-mod clients;
+pub(crate) mod clients;
 mod expect;
 mod faults;
 mod fuzz;

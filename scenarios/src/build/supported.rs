@@ -62,9 +62,7 @@ pub(crate) fn has_setting(name: &str, profile: &Profile) -> bool {
 pub(crate) fn settings_under(blueprint: &Blueprint, profile: &Profile) -> Settings {
     let mut settings = blueprint.file.settings.clone().unwrap_or_default();
     let is_imported = |key: &str| blueprint.imported_keys.iter().any(|name| name == key);
-    settings
-        .0
-        .retain(|key, _| !is_imported(key) || has_setting(key, profile));
+    settings.retain(|key| !is_imported(key) || has_setting(key, profile));
     settings
 }
 

@@ -10,7 +10,7 @@ use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::timestamp::{Compression, TimestampKey, TimestampType};
 use isrlab_protocol::{Acks, Profile};
 use isrlab_scenarios::file::*;
-use isrlab_scenarios::{client_reads, has_effect};
+use isrlab_scenarios::{client_profile, client_reads, has_effect};
 use isrlab_sim::engine::{Distribution, SimDuration};
 
 use super::FuzzRandom;
@@ -201,11 +201,7 @@ pub(crate) fn drop_ignored_settings(
     }
 
     for producer in &mut file.producers {
-        let client = producer
-            .client_version
-            .map_or(ClientProfile::of_brokers(profile), |version| {
-                version.profile
-            });
+        let client = client_profile(producer.client_version, profile);
         producer.settings.retain(|key| client_reads(key, &client));
     }
 }
@@ -314,11 +310,7 @@ pub(crate) fn draw_delivery_timeout(
     random: &mut FuzzRandom,
 ) {
     let producer = &mut file.producers[0];
-    let client = producer
-        .client_version
-        .map_or(ClientProfile::of_brokers(profile), |version| {
-            version.profile
-        });
+    let client = client_profile(producer.client_version, profile);
 
     // The delivery timeout must cover one request, so it needs a short `request.timeout.ms`.
     let is_possible =
