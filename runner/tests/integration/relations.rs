@@ -19,7 +19,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{NoObserver, Tee};
 use isrlab_sim::spec::{FaultTrigger, MessageKind};
 use isrlab_sim::summary::metric::Component;
-use isrlab_sim::summary::{METRICS, MetricId, ReadAt};
+use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::strategy::ValueTree;
@@ -579,15 +579,28 @@ fn writable_agrees_with_the_longest_outage() {
     );
 }
 
-/// Returns the shortest load in which each mirror and share group gets four polls with their writes.
+/// Returns the shortest load in which each mirror and share group gets four polls, with their processing and writes.
 fn time_for_four_polls(case: &Case) -> SimDuration {
     let lag = case.spec().lag;
     let mirrors = lag.mirrors.iter().map(|mirror| mirror.poll_interval);
-    let groups = lag
-        .share_groups
-        .iter()
-        .map(|group| group.fetch_interval + group.write_latency * 3);
+    let groups = lag.share_groups.iter().map(|group| {
+        let slowest_member = group.process_times.iter().copied().max();
+        group.fetch_interval + slowest_member.unwrap_or_default() + group.write_latency * 3
+    });
     mirrors.chain(groups).max().unwrap_or_default() * 4
+}
+
+/// Whether a response may have come after `request.timeout.ms`. Kafka's producer overlooks that if a later record
+/// has prolonged its sleep, so the same request can time out in a shorter run.
+fn has_late_response(case: &Case, summary: &RunSummary) -> bool {
+    let latency = MetricId::ProduceLatencyMaxMs.metric().value(summary);
+    let latency_ms = latency.map_or(0.0, MetricValue::as_f64);
+    let spec = case.spec();
+    let mut timeouts = spec
+        .producers
+        .iter()
+        .map(|producer| producer.settings.request_timeout);
+    timeouts.any(|timeout| latency_ms > timeout.as_millis() as f64)
 }
 
 /// A cluster is healthy if it has no faults, and carries its load for longer than any of the durations.
@@ -628,9 +641,10 @@ fn a_healthy_cluster_passes_for_every_duration() {
             MirrorBacklogGoneMs,
             ShareBacklogGoneMs,
         ];
-        let is_healthy = harms
+        let is_unharmed = harms
             .iter()
             .all(|id| id.metric().value(&whole).unwrap().as_f64() == 0.0);
+        let is_healthy = is_unharmed && !has_late_response(case, &whole);
         let (run, results) = replay(&with_keys(&case.0, &[("duration", &duration.to_string())]));
         let records = run.summary.at(ReadAt::EndOfLoad).history.records;
         let applies = is_healthy && run.summary.history.outages.has_application_records;

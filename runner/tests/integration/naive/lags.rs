@@ -26,6 +26,10 @@ struct Partition {
     positions: BTreeMap<u32, Offset>,
     /// No leader has deleted a record at or above this offset.
     deleted: Offset,
+    is_reassigning: bool,
+    /// By broker: its largest lag during a reassignment. The events do not show when a removed replica stops being
+    /// one, so its entry is dropped when the reassignment ends.
+    lags_while_reassigning: BTreeMap<i32, Offset>,
     has_changed: bool,
 }
 
@@ -35,23 +39,21 @@ impl Partition {
         self.final_high_watermark.or(own).unwrap_or(0)
     }
 
-    fn follower_lag(&self) -> Offset {
-        let log = |broker| self.logs.get(broker).map_or(&[][..], |records| records);
-        let leader = self.final_log.as_deref().unwrap_or(log(&self.leader));
-        let shared = self.replicas.iter().map(|broker| {
-            if *broker == self.leader {
-                return leader.len() as Offset;
-            }
-            if leader.starts_with(log(broker)) {
-                return log(broker).len() as Offset;
-            }
-            log(broker)
-                .iter()
-                .zip(leader)
-                .take_while(|(a, b)| a == b)
-                .count() as Offset
-        });
-        leader.len() as Offset - shared.min().unwrap().max(self.deleted)
+    fn follower_lag(&self, broker: i32) -> Offset {
+        let log = |broker| self.logs.get(&broker).map_or(&[][..], |records| records);
+        let leader = self.final_log.as_deref().unwrap_or(log(self.leader));
+        let follower = log(broker);
+        let shared = if broker == self.leader {
+            leader.len()
+        } else if leader.starts_with(follower) {
+            follower.len()
+        } else {
+            let pairs = follower.iter().zip(leader);
+            pairs
+                .take_while(|(copy, original)| copy == original)
+                .count()
+        };
+        leader.len() as Offset - (shared as Offset).max(self.deleted)
     }
 
     fn consumer_lag(&self) -> Offset {
@@ -102,9 +104,15 @@ impl NaiveLags {
     }
 
     /// Returns whether the lags had to be equal. The events show neither each replica's log start offset,
-    /// nor when a replica is added or a consumer moves back. Then they give only lower bounds.
+    /// nor when a replica is added or removed, or a consumer moves back. Then they give only lower bounds.
     pub(crate) fn compare(mut self, found: &RunSummary) -> Result<bool, TestCaseError> {
         self.measure();
+        let follower_max = self
+            .partitions
+            .iter()
+            .flat_map(|partition| partition.lags_while_reassigning.values().copied())
+            .fold(self.follower_max, Ord::max);
+
         let is_whole = self
             .partitions
             .iter()
@@ -114,7 +122,7 @@ impl NaiveLags {
             (
                 "follower",
                 found.lag_messages_max,
-                self.follower_max,
+                follower_max,
                 is_whole && !self.has_reassignment,
             ),
             (
@@ -139,7 +147,15 @@ impl NaiveLags {
             .filter(|partition| partition.has_changed)
         {
             partition.has_changed = false;
-            self.follower_max = self.follower_max.max(partition.follower_lag());
+            for &broker in &partition.replicas {
+                let lag = partition.follower_lag(broker);
+                let largest = if partition.is_reassigning {
+                    partition.lags_while_reassigning.entry(broker).or_default()
+                } else {
+                    &mut self.follower_max
+                };
+                *largest = lag.max(*largest);
+            }
             self.consumer_max = self.consumer_max.max(partition.consumer_lag());
         }
     }
@@ -262,12 +278,25 @@ impl Observer for NaiveLags {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        // A reassignment can end after the load, although it removed its replicas before.
+        if let Event::Change(Change::Reassigned {
+            partition, removed, ..
+        }) = event
+        {
+            let lags = &mut self.partitions[*partition].lags_while_reassigning;
+            lags.retain(|broker, _| !removed.contains(broker));
+        }
+
         match event {
             _ if at > self.end_of_load => {}
             Event::Scheduled { .. } => self.measure(),
             Event::Record(event) => self.on_record(*event),
-            Event::Evidence(Evidence::StatusChanged { status, .. }) => {
-                self.has_reassignment |= status.reassignment_backlog.is_some()
+            Event::Evidence(Evidence::StatusChanged {
+                partition, status, ..
+            }) => {
+                let is_reassigning = status.reassignment_backlog.is_some();
+                self.partitions[*partition].is_reassigning = is_reassigning;
+                self.has_reassignment |= is_reassigning;
             }
             Event::Change(change) => self.on_change(change),
             _ => {}
