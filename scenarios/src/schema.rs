@@ -115,7 +115,9 @@ fn adapt_to_toml(schema: &mut Schema) {
         schema.entry("maximum").or_insert(maximum.into());
     }
 
-    if let Some(Value::String(description)) = schema.get_mut("description") {
+    if let Some(Value::String(description)) = schema.get_mut("description")
+        && description.contains('\n')
+    {
         *description = description
             .split("\n\n")
             .map(|paragraph| paragraph.replace('\n', " "))

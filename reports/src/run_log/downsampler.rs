@@ -51,7 +51,19 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
             self.prune(0);
         }
 
+        let keep = || Kept {
+            number,
+            point: point(),
+            scores,
+        };
+
+        // The first point of a bucket is always kept, and displaces no other point.
         let bucket_first_number = number - number % self.bucket_length;
+        if number == bucket_first_number {
+            self.points.push(keep());
+            return;
+        }
+
         let bucket_start_index = self
             .points
             .partition_point(|kept| kept.number < bucket_first_number);
@@ -60,12 +72,8 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
                 .iter()
                 .all(|kept| scores[score] > kept.scores[score])
         };
-        if number == bucket_first_number || (0..SCORES).any(is_highest) {
-            self.points.push(Kept {
-                number,
-                point: point(),
-                scores,
-            });
+        if (0..SCORES).any(is_highest) {
+            self.points.push(keep());
             self.prune(bucket_start_index);
         }
     }
