@@ -78,9 +78,13 @@ fn the_server_survives_oversized_and_unfinished_requests() {
     };
     let too_long = "x".repeat(8 * 1024 * 1024 + 1);
     assert_eq!(post(too_long.len(), &too_long), Some(413));
-    assert_eq!(post(99_999_999_999_999, ""), Some(408));
     assert_eq!(server.get("/", &too_long[..20_000]), Some(431));
-    assert_eq!(server.status("GET / HTTP/1.1\r\nHost: loc"), None);
+
+    // Each of these requests waits for the server's read timeout, so they wait together.
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert_eq!(post(99_999_999_999_999, ""), Some(408)));
+        assert_eq!(server.status("GET / HTTP/1.1\r\nHost: loc"), None);
+    });
     assert_eq!(server.get(&server.path, &server.host), Some(200));
 }
 
