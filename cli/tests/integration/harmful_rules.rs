@@ -531,7 +531,7 @@ fn a_rule_with_its_own_durations_is_checked_at_both_default_lag_times() {
 fn a_confirmation_has_the_users_min_insync_replicas() {
     let lab = lab();
     let line = format!(
-        "{CHECK} --rule epoch-watchdog.toml --lag 2 --start election --behaviour diligent --show first --set min.insync.replicas=3"
+        "{CHECK} --rule epoch-watchdog.toml --lag 2 --start election --behaviour diligent --show first --set min.insync.replicas=3 --property new-leader-keeps-isr"
     );
     for options in ["", "--followers 2"] {
         lab.run_line(&format!("{line} {options}"))
