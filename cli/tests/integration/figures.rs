@@ -116,10 +116,13 @@ fn the_lists_of_kafkas_tool_cover_every_moved_partition() {
         .out_has("Here all replicas are throttled")
         .out_has(lists);
 
-    let first_partition = "--set topic.orders.leader.replication.throttled.replicas=0:1,0:2";
-    run(&format!("{replay} {first_partition}"))
-        .out_has("Here orders-1 moves without a throttle")
-        .out_has(lists);
+    // For orders-1, these lists have no broker, only a follower, and only the new replica.
+    for leaders in ["0:1,0:2", "0:1,0:2,1:2", "0:1,0:2,1:3"] {
+        let list = format!("--set topic.orders.leader.replication.throttled.replicas={leaders}");
+        run(&format!("{replay} {list}"))
+            .out_has("Here orders-1 can move without a throttle")
+            .out_has(lists);
+    }
 
     run(&format!("{replay} --set topic.clicks.partitions=11"))
         .out_has("the current replicas of all its moved partitions");

@@ -280,16 +280,18 @@ fn the_result_counts_skipped_partitions() {
 
 #[test]
 fn the_result_says_that_a_removal_lowers_the_replication_factor() {
-    let text = |brokers: &str| {
-        let fault =
-            format!("fault = [{{ name = 'f', kind = 'reassignment', at = '5s', {brokers} }}]");
-        replay_text(&small(&fault)).document.verbose_text()
-    };
+    let faults = "fault = [{ name = 'f', kind = 'reassignment', at = '5s', remove = 2 }, \
+        { name = 'g', kind = 'reassignment', at = '7s', remove = 1, add = 3 }]";
+    let text = replay_text(&small(faults)).document.verbose_text();
+
     assert_has(
-        &text("remove = 2"),
-        &["\"f\" gives 1 partition fewer replicas than at the start"],
+        &text,
+        &[
+            "\"f\" lowers the replication factor of 1 partition",
+            "\"g\" took",
+        ],
     );
-    assert!(!text("remove = 2, add = 3").contains("fewer replicas"));
+    assert!(!text.contains("\"g\" lowers"), "{text}");
 }
 
 /// Broker 3 is 20 ms away from the other brokers and from a producer of 9 MB/s.

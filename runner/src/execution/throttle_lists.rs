@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::spec::{ClusterSpec, FaultSpec, PartitionRef};
+use isrlab_sim::spec::{ClusterSpec, FaultSpec, PartitionRef, ThrottleSide};
 use isrlab_sim::summary::RunSummary;
 use itertools::Itertools;
 
@@ -25,31 +25,28 @@ type Moves = BTreeMap<PartitionRef, Listed>;
 /// Says how the throttled replicas of a run differ from those of Kafka's tool, and how to write the tool's lists.
 ///
 /// `faults` are those that happened in the run. Returns `None` unless a throttle of all replicas held back a move,
-/// or the scenario throttles some replicas and leaves out a moved partition.
+/// or the scenario throttles some replicas, and its lists do not cover a move.
 pub(super) fn note<'a>(
     spec: &'a ClusterSpec,
     summary: &RunSummary,
     faults: impl Iterator<Item = &'a FaultSpec>,
 ) -> Option<String> {
-    let throttled = spec
+    let mut throttled = spec
         .brokers
         .iter()
         .flat_map(|broker| &broker.throttled_replicas)
-        .map(|replica| (replica.topic, replica.partition))
-        .collect::<BTreeSet<_>>();
-    if throttled.is_empty() {
-        return None;
-    }
+        .peekable();
+    throttled.peek()?;
+    let has_lists = throttled.any(|replica| replica.partition.is_some());
 
     let moves = moves(spec, faults);
-    let left_out = moves.keys().find(|&&(topic, number)| {
-        !throttled.contains(&(topic, None)) && !throttled.contains(&(topic, Some(number)))
-    });
-    let has_lists = throttled.iter().any(|(_, partition)| partition.is_some());
+    let uncovered = moves
+        .iter()
+        .find(|&(&partition, listed)| !is_covered(spec, partition, listed));
 
-    let difference = if let Some(&(topic, number)) = left_out {
+    let difference = if let Some((&(topic, number), _)) = uncovered {
         format!(
-            "{}-{number} moves without a throttle",
+            "{}-{number} can move without a throttle",
             spec.topics[topic].name
         )
     } else if !has_lists && !moves.is_empty() && !summary.throttled.is_empty() {
@@ -64,23 +61,34 @@ pub(super) fn note<'a>(
     ))
 }
 
-/// Returns the brokers that the tool lists for the reassignments among `faults`, in the order of their times.
+/// Whether the scenario throttles the move of a partition under any leader. That needs all the `listed` leaders, or
+/// all the `listed` followers.
+fn is_covered(spec: &ClusterSpec, (topic, number): PartitionRef, listed: &Listed) -> bool {
+    let throttles_all = |ids: &BTreeSet<i32>, side: ThrottleSide| {
+        let mut brokers = spec
+            .brokers
+            .iter()
+            .filter(|broker| ids.contains(&broker.id));
+        brokers.all(|broker| {
+            broker.throttled_replicas.iter().any(|replica| {
+                replica.side == side
+                    && replica.topic == topic
+                    && replica.partition.is_none_or(|only| only == number)
+            })
+        })
+    };
+
+    throttles_all(&listed.leaders, ThrottleSide::Leader)
+        || throttles_all(&listed.followers, ThrottleSide::Follower)
+}
+
+/// Returns the brokers that the tool lists for the reassignments among `faults`.
 fn moves<'a>(spec: &'a ClusterSpec, faults: impl Iterator<Item = &'a FaultSpec>) -> Moves {
-    let targets = faults
-        .sorted_by_key(|fault| fault.schedule.at)
-        .filter_map(|fault| fault.effect.reassignment())
-        .flat_map(|reassignment| &reassignment.targets);
-
-    let mut assignments = BTreeMap::new();
     let mut moves = Moves::new();
-    for (&partition, target) in targets {
-        let (topic, number) = partition;
-        let initial = &spec.topics[topic].partitions[number].replicas;
-        let current = assignments.insert(partition, target).unwrap_or(initial);
-
-        for &added in target.iter().filter(|id| !current.contains(id)) {
-            let listed = moves.entry(partition).or_default();
-            listed.leaders.extend(current);
+    for change in spec.assignment_changes(faults) {
+        for &added in change.after.iter().filter(|id| !change.before.contains(id)) {
+            let listed = moves.entry(change.partition).or_default();
+            listed.leaders.extend(change.before);
             listed.followers.insert(added);
         }
     }

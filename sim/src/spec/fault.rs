@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Node, PartitionRef, ThrottleSide};
+use super::{ClusterSpec, Node, PartitionRef, ThrottleSide};
 use crate::engine::{SimDuration, SimTime};
 pub use isrlab_protocol::controller::kraft::ManualElection;
 use isrlab_protocol::value::{DURATION_PATTERN, Value, ValueError, parse_duration};
@@ -488,6 +488,50 @@ pub struct Reassignment {
     pub concurrency: Option<usize>,
     /// The partitions that do not move, because they already have a replica on the added broker.
     pub skipped: usize,
+}
+
+/// The replicas of one partition before and after a [`Reassignment`].
+#[derive(Clone, Copy, Debug)]
+pub struct AssignmentChange<'a> {
+    /// The fault that requests the change.
+    pub fault: &'a FaultSpec,
+    /// The partition that moves.
+    pub partition: PartitionRef,
+    /// The broker ids of the previous reassignment's target, or else of the initial replicas.
+    pub before: &'a [i32],
+    /// The broker ids of the target.
+    pub after: &'a [i32],
+}
+
+impl ClusterSpec {
+    /// Returns the changes that the reassignments among `faults` request, in the order of their times.
+    pub fn assignment_changes<'a>(
+        &'a self,
+        faults: impl Iterator<Item = &'a FaultSpec>,
+    ) -> Vec<AssignmentChange<'a>> {
+        let mut faults: Vec<_> = faults.collect();
+        faults.sort_by_key(|fault| fault.schedule.at);
+
+        let mut assignments = BTreeMap::new();
+        let mut changes = Vec::new();
+        for fault in faults {
+            let Some(reassignment) = fault.effect.reassignment() else {
+                continue;
+            };
+            for (&partition, after) in &reassignment.targets {
+                let (topic, number) = partition;
+                let initial = &self.topics[topic].partitions[number].replicas;
+                let before = assignments.insert(partition, after).unwrap_or(initial);
+                changes.push(AssignmentChange {
+                    fault,
+                    partition,
+                    before,
+                    after,
+                });
+            }
+        }
+        changes
+    }
 }
 
 /// The condition under which the restart of one broker is complete.

@@ -19,9 +19,10 @@ use serde::Serialize;
 
 pub use capacity::{ClientHost, MachineSpec, RackLink};
 pub use fault::{
-    BrokerFault, BrokerRef, Device, FailoverCause, FaultEffect, FaultSchedule, FaultSpec,
-    FaultTrigger, Impairment, LinkSet, ManualElection, MessageKind, MirrorStop, OperatorCommand,
-    PartitionAction, Reassignment, Restart, Stop, Target, Trigger, Wait, WriteFault,
+    AssignmentChange, BrokerFault, BrokerRef, Device, FailoverCause, FaultEffect, FaultSchedule,
+    FaultSpec, FaultTrigger, Impairment, LinkSet, ManualElection, MessageKind, MirrorStop,
+    OperatorCommand, PartitionAction, Reassignment, Restart, Stop, Target, Trigger, Wait,
+    WriteFault,
 };
 pub(crate) use lag::{Gaps, is_every_nth};
 pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};

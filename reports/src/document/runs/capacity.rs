@@ -164,18 +164,16 @@ fn operation(operation: &OperationSummary) -> String {
 
 /// Names the operations that lower a replication factor, as `remove` without `add` does.
 fn fewer_replicas(run: &RunDetails) -> impl Iterator<Item = String> {
-    run.summary.operations.iter().filter_map(|operation| {
+    let changes = run.spec.assignment_changes(run.spec.faults.iter());
+    run.summary.operations.iter().filter_map(move |operation| {
         let name = &operation.name;
-        let fault = run.spec.faults.iter().find(|fault| fault.name == *name)?;
-        let targets = &fault.effect.reassignment()?.targets;
-
-        let reduced = targets.iter().filter(|&(&(topic, number), target)| {
-            target.len() < run.spec.topics[topic].partitions[number].replicas.len()
-        });
-        let count = reduced.count();
+        let count = changes
+            .iter()
+            .filter(|change| change.fault.name == *name && change.after.len() < change.before.len())
+            .count();
         (count > 0).then(|| {
             format!(
-                "\"{name}\" gives {} fewer replicas than at the start",
+                "\"{name}\" lowers the replication factor of {}",
                 counted(count, "partition")
             )
         })
