@@ -72,7 +72,10 @@ impl FileKind {
                 && SchemaNode::root().key(key).is_none()
                 && key != "name"
         };
-        let has_topics = has_line("[[topic]]") || has_line("topic = [");
+        let has_topic_array = lines()
+            .filter_map(|line| line.split_once('='))
+            .any(|(key, value)| key.trim() == "topic" && value.trim().starts_with('['));
+        let has_topics = has_line("[[topic]]") || has_topic_array;
 
         // The order matters: a scenario can also have invariants, and a log can list settings.
         if keys().any(|key| key == "title") || has_topics || has_line("[settings]") {

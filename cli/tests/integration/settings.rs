@@ -318,13 +318,12 @@ fn notes_name_a_misspelt_setting_and_the_right_controller() {
 #[test]
 fn a_scenario_without_a_title_is_still_a_scenario() {
     let lab = lab();
-    lab.write(
-        "s.toml",
-        "duration = '1s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]\n",
-    );
-    lab.run_line("isrlab replay s.toml")
-        .code(2)
-        .err_has("title");
+    for topics in ["topic = [{ name = 't' }]", "topic=[{name='t'}]"] {
+        lab.write("s.toml", format!("min.insync.replicas = 1\n{topics}"));
+        lab.run_line("isrlab replay s.toml")
+            .code(2)
+            .err_has("it is a key of [settings]");
+    }
 }
 
 #[test]
