@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools;
 
-use crate::common::root;
+use crate::common::{files, root};
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).expect(path)
@@ -116,4 +116,55 @@ fn the_fitted_delays_are_those_of_the_code() {
         let delay_ms = between(&source, &start, ")");
         assert_says(&format!("{words} ({delay_ms} ms)"));
     }
+}
+
+#[test]
+fn the_seeds_the_start_up_time_and_the_share_of_a_capacity_are_those_of_the_code() {
+    assert_says(&format!(
+        "It runs {} seeds",
+        isrlab_validation::compare::SEEDS
+    ));
+
+    let spec = read("sim/src/spec/mod.rs");
+    let seconds = between(&spec, "startup_around(SimDuration::from_secs(", ")");
+    assert_says(&format!("start-up time of about {seconds} s"));
+
+    let unvalidated = read("runner/src/execution/unvalidated.rs");
+    let share = between(&unvalidated, "const USE_MIN: f64 = ", ";");
+    let percent = 100.0 * share.parse::<f64>().unwrap();
+    assert_says(&format!("at least {percent} % of such a capacity"));
+}
+
+#[test]
+fn a_wait_with_slow_network_cards_has_the_stated_error() {
+    let results = read("kafka/validation/recordings/capacity/results.md");
+    let run = between(&results, "## replace-follower-throttle\n", "##");
+    let row = between(run, "| produce_wait_ms_max | ", " to ");
+    let (real_ms, shortest_simulated_ms) = row
+        .split(" | ")
+        .map(|cell| cell.parse::<u64>().unwrap())
+        .collect_tuple()
+        .unwrap();
+
+    assert!(shortest_simulated_ms > 2 * real_ms, "{row}");
+    assert_says("one wait had an error of over 100 %");
+}
+
+#[test]
+fn the_versions_of_the_blind_runs_are_those_of_their_recordings() {
+    let recordings = root().join("kafka/validation/recordings");
+    let mut versions = BTreeSet::new();
+    for path in ["new", "twenty"]
+        .iter()
+        .flat_map(|name| files(&recordings.join(name)))
+    {
+        if path.extension() == Some("json".as_ref()) {
+            let recording = std::fs::read_to_string(path).unwrap();
+            versions.insert(between(&recording, "\"kafka\": \"", "\"").to_owned());
+        }
+    }
+
+    let oldest = versions.pop_first().unwrap();
+    let others = versions.iter().rev().join(", ");
+    assert_says(&format!("The blind runs used Kafka {others} and {oldest}."));
 }
