@@ -61,20 +61,20 @@ impl FileKind {
                 .filter(|line| !line.starts_with('#'))
         };
         let has_line = |start: &str| lines().any(|line| line.starts_with(start));
-        let keys = || {
+        let entries = || {
             let top_level = lines().take_while(|line| !line.starts_with('['));
             top_level
                 .filter_map(|line| line.split_once('='))
-                .map(|(key, _)| key.trim().trim_matches('"'))
+                .map(|(key, value)| (key.trim().trim_matches('"'), value.trim()))
         };
+        let keys = || entries().map(|(key, _)| key);
         let is_rule_key = |key: &str| {
             SchemaNode::section("rule").key(key).is_some()
                 && SchemaNode::root().key(key).is_none()
                 && key != "name"
         };
-        let has_topic_array = lines()
-            .filter_map(|line| line.split_once('='))
-            .any(|(key, value)| key.trim() == "topic" && value.trim().starts_with('['));
+        let has_topic_array =
+            entries().any(|(key, value)| key == "topic" && value.starts_with('['));
         let has_topics = has_line("[[topic]]") || has_topic_array;
 
         // The order matters: a scenario can also have invariants, and a log can list settings.

@@ -115,6 +115,7 @@ fn adapt_to_toml(schema: &mut Schema) {
         schema.entry("maximum").or_insert(maximum.into());
     }
 
+    // Each command that loads a scenario runs this, and most descriptions have only one line.
     if let Some(Value::String(description)) = schema.get_mut("description")
         && description.contains('\n')
     {

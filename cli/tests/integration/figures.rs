@@ -116,10 +116,11 @@ fn the_lists_of_kafkas_tool_cover_every_moved_partition() {
         .out_has("Here all replicas are throttled")
         .out_has(lists);
 
-    // For orders-1, these lists have no broker, only a follower, and only the new replica.
+    // No list of leaders has broker 1, which leads orders-1. The followers are all listed, but have no rate.
+    let followers = "--set topic.orders.follower.replication.throttled.replicas=0:3,1:3";
     for leaders in ["0:1,0:2", "0:1,0:2,1:2", "0:1,0:2,1:3"] {
         let list = format!("--set topic.orders.leader.replication.throttled.replicas={leaders}");
-        run(&format!("{replay} {list}"))
+        run(&format!("{replay} {list} {followers}"))
             .out_has("Here orders-1 can move without a throttle")
             .out_has(lists);
     }

@@ -153,11 +153,10 @@ fn a_wait_with_slow_network_cards_has_the_stated_error() {
 #[test]
 fn the_versions_of_the_blind_runs_are_those_of_their_recordings() {
     let recordings = root().join("kafka/validation/recordings");
+    let blind_files = ["new", "twenty"].map(|name| files(&recordings.join(name)));
+
     let mut versions = BTreeSet::new();
-    for path in ["new", "twenty"]
-        .iter()
-        .flat_map(|name| files(&recordings.join(name)))
-    {
+    for path in blind_files.concat() {
         if path.extension() == Some("json".as_ref()) {
             let recording = std::fs::read_to_string(path).unwrap();
             versions.insert(between(&recording, "\"kafka\": \"", "\"").to_owned());

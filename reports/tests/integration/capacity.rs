@@ -294,6 +294,16 @@ fn the_result_says_that_a_removal_lowers_the_replication_factor() {
     assert!(!text.contains("\"g\" lowers"), "{text}");
 }
 
+#[test]
+fn a_reassignment_that_never_happens_does_not_raise_the_replication_factor() {
+    let faults = "fault = [{ name = 'g', kind = 'reassignment', at = '7s', remove = 2, add = 3 }, \
+        { name = 'f', kind = 'reassignment', at = '5s', after = 'truncation', replicas = [1, 2, 3] }]";
+    let text = replay_text(&small(faults)).document.verbose_text();
+
+    assert_has(&text, &["\"g\" took"]);
+    assert!(!text.contains("lowers the replication factor"), "{text}");
+}
+
 /// Broker 3 is 20 ms away from the other brokers and from a producer of 9 MB/s.
 fn far_rack(settings: &str, producer: &str) -> WrittenReport {
     replay_text(&format!(

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::spec::{ClusterSpec, FaultSpec, PartitionRef, ThrottleSide};
+use isrlab_sim::spec::{BrokerSpec, ClusterSpec, FaultSpec, PartitionRef, ThrottleSide};
 use isrlab_sim::summary::RunSummary;
 use itertools::Itertools;
 
@@ -31,14 +31,19 @@ pub(super) fn note<'a>(
     summary: &RunSummary,
     faults: impl Iterator<Item = &'a FaultSpec>,
 ) -> Option<String> {
-    let mut throttled = spec
+    let throttled = spec
         .brokers
         .iter()
         .flat_map(|broker| &broker.throttled_replicas)
-        .peekable();
-    throttled.peek()?;
-    let has_lists = throttled.any(|replica| replica.partition.is_some());
+        .collect_vec();
+    let has_throttle = throttled
+        .iter()
+        .any(|replica| spec.has_throttle_rate(replica.side));
+    if !has_throttle {
+        return None;
+    }
 
+    let has_lists = throttled.iter().any(|replica| replica.partition.is_some());
     let moves = moves(spec, faults);
     let uncovered = moves
         .iter()
@@ -61,25 +66,26 @@ pub(super) fn note<'a>(
     ))
 }
 
-/// Whether the scenario throttles the move of a partition under any leader. That needs all the `listed` leaders, or
-/// all the `listed` followers.
+/// Whether the scenario throttles the move of a partition under any leader. That needs a side with a rate, whose list
+/// has all the brokers that are `listed` for that side.
 fn is_covered(spec: &ClusterSpec, (topic, number): PartitionRef, listed: &Listed) -> bool {
-    let throttles_all = |ids: &BTreeSet<i32>, side: ThrottleSide| {
+    let is_throttled = |broker: &BrokerSpec, side: ThrottleSide| {
+        broker.throttled_replicas.iter().any(|replica| {
+            replica.side == side
+                && replica.topic == topic
+                && replica.partition.is_none_or(|only| only == number)
+        })
+    };
+    let covers = |side: ThrottleSide, ids: &BTreeSet<i32>| {
         let mut brokers = spec
             .brokers
             .iter()
             .filter(|broker| ids.contains(&broker.id));
-        brokers.all(|broker| {
-            broker.throttled_replicas.iter().any(|replica| {
-                replica.side == side
-                    && replica.topic == topic
-                    && replica.partition.is_none_or(|only| only == number)
-            })
-        })
+        spec.has_throttle_rate(side) && brokers.all(|broker| is_throttled(broker, side))
     };
 
-    throttles_all(&listed.leaders, ThrottleSide::Leader)
-        || throttles_all(&listed.followers, ThrottleSide::Follower)
+    covers(ThrottleSide::Leader, &listed.leaders)
+        || covers(ThrottleSide::Follower, &listed.followers)
 }
 
 /// Returns the brokers that the tool lists for the reassignments among `faults`.

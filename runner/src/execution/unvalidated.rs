@@ -35,7 +35,9 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
         new leader only then, so a real failover can take that long.";
     let waits_for_fetcher = spec.profile.waits_for_fetchers()
         && summary.leader_changes > 0
-        && started_faults(spec, summary).any(|fault| silences_broker(spec, &fault.effect));
+        && summary
+            .started_faults(spec)
+            .any(|fault| silences_broker(spec, &fault.effect));
     if waits_for_fetcher {
         missing.insert(fetcher_note.to_owned());
     }
@@ -47,7 +49,7 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
         .voters
         .iter()
         .any(|voter| matches!(voter.node, Node::Broker(_)));
-    let loses_disk = started_faults(spec, summary).any(|fault| {
+    let loses_disk = summary.started_faults(spec).any(|fault| {
         matches!(
             fault.effect,
             FaultEffect::Brokers(_, BrokerFault::Stop(spec::Stop::DiskLoss, _))
@@ -60,18 +62,9 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
     missing.extend(throttle_lists::note(
         spec,
         summary,
-        started_faults(spec, summary),
+        summary.started_faults(spec),
     ));
     missing
-}
-
-/// Returns the faults that happened at least once in the run.
-fn started_faults<'a>(
-    spec: &'a ClusterSpec,
-    summary: &RunSummary,
-) -> impl Iterator<Item = &'a FaultSpec> {
-    let faults = spec.faults.iter().zip(&summary.exercised.faults);
-    faults.filter_map(|(fault, (_, count))| (*count > 0).then_some(fault))
 }
 
 /// Whether a broker stops responding to another, without closing their connection.
@@ -95,7 +88,7 @@ fn silences_broker(spec: &ClusterSpec, effect: &FaultEffect) -> bool {
 
 /// Returns the untested parts of the simulator that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
-    let faults: Vec<_> = started_faults(spec, summary).collect();
+    let faults: Vec<_> = summary.started_faults(spec).collect();
     let used_resources = summary
         .resources
         .iter()

@@ -5,7 +5,7 @@
 //! `"0:1,1:2"`. If a side has a rate and no topic has a list for it, all replicas are throttled.
 
 use isrlab_protocol::Profile;
-use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect, ThrottleSide, ThrottledReplica};
+use isrlab_sim::spec::{ClusterSpec, ThrottleSide, ThrottledReplica};
 
 use super::Blueprint;
 use crate::diagnostic::Problem;
@@ -61,7 +61,7 @@ pub(super) fn apply(
         let names_replicas = topics
             .iter()
             .any(|topic| replica_list(topic, side).is_some());
-        let throttles_all = has_rate(spec, side) && !names_replicas;
+        let throttles_all = spec.has_throttle_rate(side) && !names_replicas;
         let default_list = if throttles_all { "*" } else { "" };
 
         for (topic, (table, at)) in blueprint.root.zip("topic", topics).enumerate() {
@@ -97,19 +97,6 @@ fn replica_list(topic: &Topic, side: ThrottleSide) -> Option<&str> {
         ThrottleSide::Leader => topic.leader_throttled_replicas.as_deref(),
         ThrottleSide::Follower => topic.follower_throttled_replicas.as_deref(),
     }
-}
-
-/// Whether any broker has a rate for this side at some time of the run.
-fn has_rate(spec: &ClusterSpec, side: ThrottleSide) -> bool {
-    spec.replication.throttled_rate(side).is_some()
-        || spec
-            .faults
-            .iter()
-            .flat_map(|fault| match &fault.effect {
-                FaultEffect::Brokers(_, BrokerFault::Throttle(rates)) => &rates[..],
-                _ => &[],
-            })
-            .any(|&(changed, rate)| changed == side && rate.is_some())
 }
 
 /// Parses `PARTITION:BROKER` into a partition's number and a broker's id, and checks that both exist.

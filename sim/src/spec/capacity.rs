@@ -1,6 +1,6 @@
 //! The limits of machines and of the network between racks. Rates are in bytes per second.
 
-use super::{ClusterSpec, LinkSpec};
+use super::{BrokerFault, ClusterSpec, FaultEffect, LinkSpec, ThrottleSide};
 
 /// The size of a broker's page cache unless the scenario sets it: 16 GB.
 const DEFAULT_PAGE_CACHE_BYTES: u64 = 16_000_000_000;
@@ -75,6 +75,16 @@ impl ClusterSpec {
     /// Whether it has shared limits, or replicas that a throttle applies to.
     pub fn has_limits(&self) -> bool {
         self.has_shared_limits() || self.has_throttle()
+    }
+
+    /// Whether any broker has a throttle rate for this side at some time of the run.
+    pub fn has_throttle_rate(&self, side: ThrottleSide) -> bool {
+        let mut changes = self.faults.iter().flat_map(|fault| match &fault.effect {
+            FaultEffect::Brokers(_, BrokerFault::Throttle(rates)) => &rates[..],
+            _ => &[],
+        });
+        self.replication.throttled_rate(side).is_some()
+            || changes.any(|&(changed, rate)| changed == side && rate.is_some())
     }
 
     pub(crate) fn has_throttle(&self) -> bool {

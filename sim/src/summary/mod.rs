@@ -34,6 +34,7 @@ use std::ops::Range;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
+use crate::spec::{ClusterSpec, FaultSpec};
 use isrlab_protocol::client::ProducerTimeout;
 use isrlab_protocol::profile::Defects;
 use isrlab_protocol::quota::ThrottleSide;
@@ -364,6 +365,12 @@ impl TimestampStats {
 }
 
 impl RunSummary {
+    /// Returns the faults that happened at least once. `spec` must be that of this run.
+    pub fn started_faults<'a>(&self, spec: &'a ClusterSpec) -> impl Iterator<Item = &'a FaultSpec> {
+        let faults = spec.faults.iter().zip(&self.exercised.faults);
+        faults.filter_map(|(fault, (_, count))| (*count > 0).then_some(fault))
+    }
+
     /// Returns the totals at the end of the load, or those after the run has settled.
     pub fn at(&self, time: ReadAt) -> &RunSummary {
         match (time, &self.end_of_load) {

@@ -164,7 +164,9 @@ fn operation(operation: &OperationSummary) -> String {
 
 /// Names the operations that lower a replication factor, as `remove` without `add` does.
 fn fewer_replicas(run: &RunDetails) -> impl Iterator<Item = String> {
-    let changes = run.spec.assignment_changes(run.spec.faults.iter());
+    let faults = run.summary.started_faults(&run.spec);
+    let changes = run.spec.assignment_changes(faults);
+
     run.summary.operations.iter().filter_map(move |operation| {
         let name = &operation.name;
         let count = changes
