@@ -38,7 +38,8 @@ pub(crate) struct ScenarioArgs {
     /// link.follower.latency=1ms; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = key_value)]
     pub set: Vec<(String, String)>,
-    /// Use the settings of real brokers or clients: Java properties or KAFKA_* variables; repeatable.
+    /// Use the settings of real brokers, controllers or clients: Java properties, KAFKA_* variables, a log,
+    /// or the output of kafka-configs; repeatable.
     /// --set is applied after it
     #[arg(long, value_name = "FILE")]
     pub properties: Vec<PathBuf>,

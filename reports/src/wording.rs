@@ -267,6 +267,8 @@ fn verb(check: &Check) -> &'static str {
         (CheckKind::Fault, _) => " never happened",
         (CheckKind::Setting, Status::Allowed) => " is not used, which is allowed",
         (CheckKind::Setting, _) => " is not used",
+        (CheckKind::Difference, Status::Allowed) => ", which is allowed",
+        (CheckKind::Difference, _) => "",
         (_, Status::Held) => " held",
         (_, Status::NotTested) => " was not tested",
         (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",

@@ -25,6 +25,7 @@ use itertools::Itertools;
 
 use crate::build::rules::OwnRule;
 use crate::diagnostic::LoadError;
+use crate::kafka::ELR;
 use crate::rule_file::RuleFile;
 use crate::scenario::{Scenario, Selection};
 
@@ -96,11 +97,15 @@ impl Changes {
         };
         scenario = scenario.select(selection);
 
+        let mut overrides = self.overrides.clone();
         if !self.properties.is_empty() {
+            // The ELR decides whose `min.insync.replicas` is in force.
+            let of_elr = overrides.extract_if(.., |(key, _)| key.ends_with(ELR));
+            scenario = scenario.with_overrides(&of_elr.collect_vec())?;
             scenario = scenario.with_properties(&self.properties)?;
         }
-        if !self.overrides.is_empty() {
-            scenario = scenario.with_overrides(&self.overrides)?;
+        if !overrides.is_empty() {
+            scenario = scenario.with_overrides(&overrides)?;
         }
         check_formulas_are_used(&scenario)?;
         scenario.check_formula_names()?;

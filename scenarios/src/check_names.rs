@@ -10,7 +10,7 @@ use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
 use crate::file::ScenarioFile;
-use crate::import::VERSION;
+use crate::import::{ROLE_NAMES, VERSION};
 use crate::kafka;
 use crate::schema::SchemaNode;
 use crate::suggest::{did_you_mean, excerpt};
@@ -94,7 +94,7 @@ impl<'a> CheckNames<'a> {
             let is_part = [COLUMNS, ROWS].contains(&part) && self.producers.contains(&table);
             is_part || self.producers.contains(&rest)
         });
-        if is_producer || (self.has_settings && is_setting(name)) {
+        if is_producer || (self.has_settings && (is_setting(name) || ROLE_NAMES.contains(&name))) {
             return Ok(());
         }
 
@@ -125,7 +125,7 @@ impl<'a> CheckNames<'a> {
             accepted += ", the sentence of an expectation";
         }
         if self.has_settings {
-            accepted += ", the name of an unused setting";
+            accepted += ", the name of an unused setting, \"brokers\", \"controllers\"";
         }
         format!("{accepted}, or \"{ALLOW_ALL}\"")
     }

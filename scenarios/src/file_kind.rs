@@ -28,7 +28,7 @@ pub enum FileKind {
     Yaml,
     /// A plan for `kafka-reassign-partitions`.
     Reassignment,
-    /// A broker's log messages, as text or JSON.
+    /// The log messages of a broker or a controller, as text or JSON.
     Log,
 }
 
@@ -108,6 +108,13 @@ impl FileKind {
             return Ok(());
         };
         let file = path.display().to_string();
+        // `--properties` has already looked for settings in a log. A dedicated controller may never log them.
+        if (self, found) == (FileKind::Settings, FileKind::Log) {
+            let message = "is a log without settings, which would follow `KafkaConfig values:`";
+            let help = format!("pass the node's properties instead; {}", found.usage(&file));
+            return Err(LoadError::in_file(&file, message, Some(help)));
+        }
+
         let message = format!("looks like {}, not {}", found.noun(), self.noun());
         Err(LoadError::in_file(&file, message, Some(found.usage(&file))))
     }
@@ -140,7 +147,7 @@ impl FileKind {
             FileKind::Settings => "settings of brokers or clients",
             FileKind::Yaml => "YAML",
             FileKind::Reassignment => "a reassignment plan",
-            FileKind::Log => "a broker's log",
+            FileKind::Log => "a log of Kafka",
         }
     }
 

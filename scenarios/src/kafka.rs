@@ -9,6 +9,55 @@ use std::sync::LazyLock;
 
 use crate::schema::SchemaNode;
 
+pub(crate) const BROKER: &str = "broker";
+pub(crate) const TOPIC: &str = "topic";
+pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
+
+pub(crate) const MIN_ISR: &str = "min.insync.replicas";
+pub(crate) const FACTOR: &str = "default.replication.factor";
+pub(crate) const ELR: &str = "eligible.leader.replicas.version";
+
+/// The nodes whose value of a broker setting is in force. With ZooKeeper, each broker is also a controller.
+///
+/// A node counts only if its value affects what isrlab simulates. For example, a controller has its own
+/// `num.io.threads`, but only the threads of brokers are simulated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Readers {
+    Brokers,
+    Controllers,
+    Both,
+    /// Kafka ignores the setting in a file. It is a dynamic setting, a feature level, or a setting of one group.
+    NoFile,
+}
+
+impl Readers {
+    /// Returns the readers of a setting. Follows `ControllerServer`, `KafkaRaftClient`, `BrokerConfigHandler` and
+    /// `AutoTopicCreationManager` in Kafka 3.9.1 and 4.3.1.
+    pub(crate) fn of(name: &str) -> Self {
+        match name {
+            "auto.leader.rebalance.enable"
+            | "broker.session.timeout.ms"
+            | "controller.quorum.append.linger.ms"
+            | "controller.quorum.election.backoff.max.ms"
+            | "controller.quorum.election.timeout.ms"
+            | "controller.quorum.fetch.timeout.ms"
+            | "eligible.leader.replicas.enable"
+            | "leader.imbalance.check.interval.seconds"
+            | "leader.imbalance.per.broker.percentage"
+            | "unclean.leader.election.enable"
+            | "unclean.leader.election.interval.ms" => Readers::Controllers,
+            FACTOR
+            | "controller.quorum.request.timeout.ms"
+            | "controller.quorum.retry.backoff.ms" => Readers::Both,
+            ELR | "follower.replication.throttled.rate" | "leader.replication.throttled.rate" => {
+                Readers::NoFile
+            }
+            _ if is_setting_of("group", name) && !is_setting_of(BROKER, name) => Readers::NoFile,
+            _ => Readers::Brokers,
+        }
+    }
+}
+
 /// The words of a file, each with the owners in its sections' headers.
 type Owners = BTreeMap<&'static str, Vec<&'static str>>;
 
@@ -39,6 +88,12 @@ pub(crate) fn setting_names() -> impl Iterator<Item = &'static str> {
 /// Whether brokers, topics, groups or clients of Kafka have a setting of this name.
 pub(crate) fn is_setting(name: &str) -> bool {
     SETTINGS.contains_key(name)
+}
+
+/// Splits a name such as `producer.acks` into the kind of client and the setting; `None` without a client prefix.
+pub(crate) fn split_client(name: &str) -> Option<(&str, &str)> {
+    name.split_once('.')
+        .filter(|(client, _)| CLIENTS.contains(client))
 }
 
 /// Whether only Kafka Connect or MirrorMaker 2 has a setting of this name.

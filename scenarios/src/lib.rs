@@ -38,9 +38,11 @@ mod rule_file;
 mod safeguard;
 mod scenario;
 mod schema;
+mod settings_files;
 mod source;
 mod suggest;
 mod sweep;
+mod unused;
 mod versions;
 
 pub use build::InputFile;
@@ -55,7 +57,6 @@ pub use expect::{
 };
 pub use expression::Comparison;
 pub use file_kind::FileKind;
-pub use import::UnusedSetting;
 pub use layer::{Layer, LayerKind};
 pub use library::{LibraryEntry, RULE_TRIAL, STARTER, library, library_groups, rule_library};
 pub use read::FILE_BYTES_MAX;
@@ -68,6 +69,7 @@ pub use schema::schema;
 pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
 pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};
+pub use unused::{Difference, UnusedSetting};
 pub use versions::versions;
 
 /// The text that precedes the violation of a model's counterexample, in the key `that` of an `[[expect]]` table.

@@ -16,13 +16,12 @@ use toml::{Table, Value};
 
 use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile, Settings, property_value};
-use crate::kafka;
+use crate::kafka::{self, MIN_ISR};
 use crate::layer::{LayerKind, TableKey};
 use crate::safeguard::{SAFE_MIN_ISR, Safeguard};
 use crate::scenario::Scenario;
 
 const SETTINGS: &str = "settings";
-const MIN_ISR: &str = "min.insync.replicas";
 
 /// The default of `offsets.topic.replication.factor`.
 const INTERNAL_REPLICATION_FACTOR: u32 = 3;

@@ -13,19 +13,18 @@ use isrlab_protocol::timestamp::Compression;
 use itertools::Itertools;
 
 use crate::build::clients::client_profile;
+use crate::build::range_notes;
 use crate::build::supported::{client_reads, has_effect, has_setting};
-use crate::build::{Blueprint, range_notes};
 use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings, property_value};
-use crate::import::{
-    CLIENTS, Properties, UNPLACED, UnusedSetting, broker_defaults, has_value, profile_names,
-    table_names,
-};
+use crate::import::{broker_defaults, has_value, profile_names, table_names};
+use crate::kafka::CLIENTS;
 use crate::layer::{Layer, LayerKind, TableKey};
 use crate::many_sends;
-use crate::revert::{ScenarioKey, display_key, is_default_of};
+use crate::revert::ScenarioKey;
 use crate::scenario::Scenario;
 use crate::schema::SchemaNode;
 use crate::sweep::Axis;
+use crate::unused::UnusedSetting;
 use crate::versions::versions_with;
 
 /// A value of the file can equal only one value of an axis, so two cells find each override that it hides.
@@ -71,48 +70,11 @@ impl Scenario {
     /// Returns the user's settings that could change the result and do not take effect, so that
     /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
-        let mut unused: Vec<_> = self.input.properties.unused(self.selected()).collect();
-        // The files need not say where the voters are if the scenario does.
-        unused.retain(|setting| setting.reason != UNPLACED || self.file().voters.is_empty());
-
-        let cells = || self.diagonal(axes, |axis| axis.values().len());
-        // The owner of a setting does not matter if the other possible owner already has its value.
-        unused.retain(|setting| {
-            let layers = self
-                .input
-                .properties
-                .other_owner_layers(setting, self.file());
-            layers.is_none_or(|layers| cells().any(|cell| !cell.has_values(layers.clone())))
-        });
-
-        // A sweep may vary the versions and the racks, so compare the files with each value.
-        let specs = cells().flat_map(|cell| {
-            cell.selected()
-                .iter()
-                .filter_map(|profile| cell.cluster_spec(profile).ok())
-                .collect::<Vec<_>>()
-        });
-        unused.extend(self.input.properties.other_defaults(specs));
-
-        // The racks and the number of replicas are in use if one cell has them.
-        let cluster = &self.input.properties.cluster;
-        let in_all_cells = |compare: &dyn Fn(&Blueprint) -> Option<UnusedSetting>| {
-            let reports: Option<Vec<_>> = cells().map(|cell| compare(&cell.blueprint)).collect();
-            reports?.into_iter().next()
-        };
-        unused.extend(in_all_cells(&|cell| cluster.other_racks(&cell.brokers)));
-        unused.extend(in_all_cells(&|cell| cluster.other_factor(&cell.topics)));
-
-        // A value of `--set` replaces that of every broker.
-        let is_imported = |name: &str| self.blueprint.imported_keys.iter().any(|key| key == name);
-        unused.extend(
-            cluster
-                .partial_settings()
-                .into_iter()
-                .filter(|setting| is_imported(&setting.name) && !self.has_default(&setting.name)),
-        );
-
-        unused.extend(cells().flat_map(|cell| cell.unused_arrivals));
+        let cells = self
+            .diagonal(axes, |axis| axis.values().len())
+            .collect_vec();
+        let mut unused = self.input.properties.unused(&cells);
+        unused.extend(cells.into_iter().flat_map(|cell| cell.unused_arrivals));
         for cell in self.sample_cells(axes) {
             unused.extend(cell.hidden_settings());
             unused.extend(cell.ignored_settings());
@@ -121,6 +83,16 @@ impl Scenario {
             .into_iter()
             .unique_by(|setting| (setting.name.clone(), setting.place.clone()))
             .collect()
+    }
+
+    /// Returns a sentence about a value that the files of [`Scenario::with_properties`] cannot prove, and that the runs
+    /// assume; `None` if there is none. `axes` are those of a sweep.
+    pub fn settings_caveat(&self, axes: &[Axis]) -> Option<String> {
+        if self.settings_files().is_empty() {
+            return None;
+        }
+        self.sample_cells(axes)
+            .find_map(|cell| self.input.properties.caveat(&cell))
     }
 
     /// Returns the hidden overrides that count as unused.
@@ -228,67 +200,11 @@ impl Scenario {
     }
 
     /// Whether each selected profile has this value for a key of `[settings]` that is not given.
-    fn is_default(&self, name: &str, given: &str) -> bool {
+    pub(crate) fn is_default(&self, name: &str, given: &str) -> bool {
         // The user may have written a unit.
         let given = property_value(name, &given.into());
         let mut profiles = self.selected().iter();
         profiles.all(|profile| has_value(&broker_defaults(profile), name, &given))
-    }
-
-    /// Whether an override of a key of `[settings]` is certain to change nothing: all selected profiles ignore the key, or
-    /// they have this default and the scenario has no other value.
-    pub(crate) fn is_idle(&self, layer: &Layer, own_entries: &[ScenarioKey]) -> bool {
-        let Some((name, value)) = layer.text().split_once('=') else {
-            return false;
-        };
-        let is_ignored = self.selected().iter().all(|profile| ignores(profile, name));
-        let has_own = own_entries
-            .iter()
-            .any(|entry| is_default_of(name, &entry.path.key));
-        is_ignored || (!has_own && self.is_default(name, value))
-    }
-
-    /// Returns a note for each value of this scenario that a default in a dump has replaced in `changed`.
-    pub(crate) fn replaced_value_notes(
-        &self,
-        changed: &Scenario,
-        properties: &Properties,
-    ) -> Vec<String> {
-        let defaults = properties.default_layers();
-        let layers = defaults.iter().flat_map(|(_, layers)| layers).collect_vec();
-        if layers.is_empty() {
-            return Vec::new();
-        }
-
-        let remaining = changed.entries();
-        let mut replaced = self.entries();
-        replaced.retain(|old| {
-            let mut same = remaining.iter().filter(|new| new.path == old.path);
-            same.all(|new| new.value.text != old.value.text)
-        });
-
-        let mut notes = Vec::new();
-        for ScenarioKey { path, value, .. } in replaced {
-            let own_key = display_key(std::slice::from_ref(&path));
-            // In a built-in scenario, a setting of brokers also replaces the values of topics.
-            let is_inherited = |key| path.section == "topic" && is_default_of(key, &path.key);
-            let replacing = layers.iter().find(|layer| {
-                layer
-                    .key()
-                    .is_some_and(|key| key == own_key || is_inherited(key))
-            });
-            notes.extend(replacing.map(|layer| {
-                format!(
-                    "{}: Kafka's default {} replaces {}={} ({})",
-                    layer.place,
-                    layer.text,
-                    path.key,
-                    value.text,
-                    value.place.unwrap_or_default()
-                )
-            }));
-        }
-        notes
     }
 
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.
@@ -324,7 +240,7 @@ impl Scenario {
     }
 
     /// Returns the overrides that no later layer has replaced, each with its key without `settings.`.
-    fn applied_overrides(&self) -> impl Iterator<Item = (&str, &Layer)> {
+    pub(crate) fn applied_overrides(&self) -> impl Iterator<Item = (&str, &Layer)> {
         self.blueprint
             .root
             .override_spans()
@@ -401,7 +317,7 @@ impl Scenario {
                 ));
             }
             if let Some((client, _)) = key.split_once('.')
-                && self.input.properties.unprefixed.contains(&layer.place)
+                && self.input.properties.is_unprefixed(&layer.place)
                 && client_keys.iter().any(|client_key| client_key == key)
             {
                 return Some(format!(
@@ -481,7 +397,7 @@ fn compression_note(file: &ScenarioFile) -> Option<String> {
 }
 
 /// Whether `name` is a broker setting that the profile lacks or never reads.
-fn ignores(profile: &Profile, name: &str) -> bool {
+pub(crate) fn ignores(profile: &Profile, name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
         && !(has_setting(name, profile) && has_effect(name, profile))
 }

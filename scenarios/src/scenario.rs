@@ -3,7 +3,7 @@
 //! A scenario keeps the text of each [`Layer`], which is a file or an override. To add a layer, it loads all layers
 //! again.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use isrlab_protocol::Profile;
@@ -25,7 +25,7 @@ use crate::document::ScenarioDocument;
 use crate::expect::{Expectation, ExpectationObserver, ExpectationResult, ExpectationTest};
 use crate::file::ScenarioFile;
 use crate::file_kind::FileKind;
-use crate::import::{Properties, UnusedSetting};
+use crate::import::Properties;
 use crate::layer::{Layer, LayerKind};
 use crate::library::{RULE_TRIAL, library};
 use crate::read::read_file;
@@ -34,6 +34,7 @@ use crate::schema::SchemaNode;
 use crate::source::Sources;
 use crate::suggest::{nearest, quoted_list};
 use crate::sweep::{Axis, SweepSpec};
+use crate::unused::UnusedSetting;
 
 /// Keys that only select, sample or judge runs. Overriding them keeps the expectations of a built-in scenario.
 const RUN_KEYS: [&str; 4] = ["allow", "seed", "sample.every", "compare"];
@@ -58,7 +59,7 @@ const DRAWN_KEYS: [&str; 7] = [
 /// Whether new layers change what is simulated. If so, a [demonstration](Scenario::is_demonstration) drops its
 /// expectations.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Runs {
+pub(crate) enum Runs {
     Changed,
     Unchanged,
 }
@@ -345,72 +346,6 @@ impl Scenario {
         self.input.selection.among(self.profiles())
     }
 
-    /// Overrides the settings of brokers and clients with values from `files`. A file can hold Java properties,
-    /// `KAFKA_*` variables, a log, or the output of `kafka-configs --describe`.
-    ///
-    /// A profile ignores the settings that its Kafka version lacks. [`Scenario::notes`] lists the unused settings.
-    ///
-    /// # Errors
-    /// If a file cannot be read, has another format, or has no setting that is used. Also if two files give different
-    /// values for the same setting, or if a value is invalid.
-    pub fn with_properties(&self, files: &[PathBuf]) -> Result<Scenario, LoadError> {
-        let mut properties = Properties::clone(&self.input.properties);
-        let check_kind = |path: &Path| FileKind::Settings.check(path);
-        properties.read(files, check_kind, self.file(), self.selected())?;
-        properties.place_voters(self.file(), &self.blueprint.brokers);
-        self.drop_idle_defaults(&mut properties)?;
-
-        let mut scenario = self.with_layers(properties.layers(self.file()))?;
-        for note in self.replaced_value_notes(&scenario, &properties) {
-            properties.add_note(note);
-        }
-        scenario.input.properties = Arc::new(properties);
-        Ok(scenario)
-    }
-
-    /// Drops the overrides that come from Kafka's defaults in a config dump, unless they change a simulated cluster.
-    ///
-    /// A config dump, such as the `KafkaConfig values:` block of a log, lists hundreds of defaults. As overrides they
-    /// would cause notes, and the experiments that explain a result would try to undo them.
-    fn drop_idle_defaults(&self, properties: &mut Properties) -> Result<(), LoadError> {
-        let mut defaults = properties.default_layers();
-        let entries = self.entries();
-        let is_idle = |layers: &[Layer]| layers.iter().all(|layer| self.is_idle(layer, &entries));
-        for (name, _) in defaults.extract_if(.., |(_, layers)| is_idle(layers)) {
-            properties.drop_layers(&name);
-        }
-        if defaults.is_empty() {
-            return Ok(());
-        }
-
-        let mut layers = self.layers_with(properties.layers(self.file()));
-        let with_all = self.reload(layers.clone(), Runs::Changed)?;
-
-        // Few defaults change a cluster, so bisect: try to drop a whole group, and split it if a cluster changes.
-        let mut groups = vec![&defaults[..]];
-        while let Some(group) = groups.pop() {
-            let mut others = layers.clone();
-            others.retain(|layer| group.iter().all(|(_, own)| !own.contains(layer)));
-            let without_group = self.reload(others.clone(), Runs::Changed);
-
-            if without_group.is_ok_and(|other| with_all.has_clusters_of(&other)) {
-                layers = others;
-                for (name, _) in group {
-                    properties.drop_layers(name);
-                }
-            } else if group.len() > 1 {
-                let (first, second) = group.split_at(group.len() / 2);
-                groups.extend([first, second]);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the paths that were passed to [`Scenario::with_properties`].
-    pub fn settings_files(&self) -> &[String] {
-        &self.input.properties.files
-    }
-
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.
     ///
     /// # Errors
@@ -481,14 +416,8 @@ impl Scenario {
             && self.has_clusters_of(other)
     }
 
-    /// Whether the `added` layers would leave the clusters unchanged, because they only repeat a value or a default.
-    pub(crate) fn has_values(&self, added: Vec<Layer>) -> bool {
-        let other = self.reload(self.layers_with(added), Runs::Changed);
-        other.is_ok_and(|other| self.has_clusters_of(&other))
-    }
-
     /// Whether both scenarios have the same cluster under each selected profile.
-    fn has_clusters_of(&self, other: &Scenario) -> bool {
+    pub(crate) fn has_clusters_of(&self, other: &Scenario) -> bool {
         self.selected()
             .iter()
             .all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
@@ -557,7 +486,7 @@ impl Scenario {
     }
 
     /// Returns the current and the `added` layers, in the order in which they apply.
-    fn layers_with(&self, added: impl IntoIterator<Item = Layer>) -> Vec<Layer> {
+    pub(crate) fn layers_with(&self, added: impl IntoIterator<Item = Layer>) -> Vec<Layer> {
         let mut layers = self.layers().to_vec();
         layers.extend(added);
         layers.sort_by_key(Layer::kind);
@@ -565,7 +494,10 @@ impl Scenario {
     }
 
     /// Adds layers. A built-in scenario keeps its expectations if its runs stay the same.
-    fn with_layers(&self, added: impl IntoIterator<Item = Layer>) -> Result<Scenario, LoadError> {
+    pub(crate) fn with_layers(
+        &self,
+        added: impl IntoIterator<Item = Layer>,
+    ) -> Result<Scenario, LoadError> {
         let layers = self.layers_with(added);
         let keeps_runs = |layer: &Layer| layer.key().is_none_or(|key| RUN_KEYS.contains(&key));
         if self.is_demonstration() && !layers.iter().all(keeps_runs) {
@@ -590,7 +522,7 @@ impl Scenario {
     }
 
     /// Loads a scenario from `layers`, and reuses this scenario's input files and selected profiles.
-    fn reload(&self, layers: Vec<Layer>, runs: Runs) -> Result<Scenario, LoadError> {
+    pub(crate) fn reload(&self, layers: Vec<Layer>, runs: Runs) -> Result<Scenario, LoadError> {
         let origin = if self.is_demonstration() {
             Origin::BuiltIn {
                 is_changed: runs == Runs::Changed,

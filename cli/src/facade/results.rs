@@ -46,6 +46,7 @@ impl Results {
 
         notes.extend(plan.scenario.notes(&plan.axes));
         notes.extend(plan.scenario.other_settings_note());
+        notes.extend(plan.scenario.settings_caveat(&plan.axes));
         Ok(Results {
             outcome: totals.outcome(),
             runs: records.into_iter().map(run).collect(),

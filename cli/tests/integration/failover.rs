@@ -221,39 +221,6 @@ fn the_voters_come_from_a_users_files() {
 }
 
 #[test]
-fn a_setting_of_controllers_counts_only_in_their_file() {
-    let lab = Lab::new();
-    lab.run_line("isrlab init").code(0);
-    let strict = "replay mine.toml --no-files --strict --properties broker";
-    let defaults = "process.roles=broker\nbroker.session.timeout.ms=9000\nunclean.leader.election.enable=false\n\
-        auto.leader.rebalance.enable=true\nleader.imbalance.check.interval.seconds=300\n\
-        controller.quorum.fetch.timeout.ms=2000\ncontroller.quorum.election.timeout.ms=1000";
-    lab.write("broker", defaults);
-    run_in(&lab, strict).code(0);
-    let fuzz = "isrlab fuzz --no-files --strict --allow all --properties broker";
-    lab.run_line(&format!("{fuzz} --seeds 8"))
-        .out_lacks("is not used");
-    let unclean = "replay unclean-election --profile kafka-4.4 --set producer.app.rate=5/s --no-files --strict --properties broker";
-    run_in(&lab, unclean)
-        .code(3)
-        .out_has("this node is only a broker");
-
-    // The scenario allows an outage of 15 s.
-    let slow = "broker.session.timeout.ms=20000";
-    lab.write("broker", format!("process.roles=broker\n{slow}"));
-    run_in(&lab, strict)
-        .code(3)
-        .out_has("this node is only a broker");
-    lab.run_line(&format!("{fuzz} --seeds 1"))
-        .code(3)
-        .out_has("is not used");
-    lab.write("controller", format!("node.id=9\n{slow}"));
-    run_in(&lab, &format!("{strict} --properties controller")).code(1);
-    lab.write("controller", "node.id=9\nbroker.session.timeout.ms=8000");
-    run_in(&lab, &format!("{strict} --properties controller")).code(3);
-}
-
-#[test]
 fn a_quorum_that_is_not_the_users_is_reported() {
     let lab = lab();
     let replay = |options| {

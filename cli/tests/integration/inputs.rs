@@ -302,7 +302,7 @@ fn no_default_in_a_real_log_is_unused() {
         let files = files.map(|owner| format!("--properties {owner}-{version}.log"));
         for profile in profiles {
             let options = format!(
-                "s.toml --duration 1s --profile {profile} {}",
+                "s.toml --duration 1s --profile {profile} --allow version {}",
                 files.join(" ")
             );
             replay(&lab, &options).code(0);
@@ -310,7 +310,8 @@ fn no_default_in_a_real_log_is_unused() {
     }
 
     // The default of `metadata.recovery.strategy` was `none` until Kafka 4.0 added the second setting.
-    let old = "ProducerConfig values: \n\tacks = -1\n\tmetadata.recovery.strategy = none\n";
+    let old =
+        "ProducerConfig values: \n\tmetadata.recovery.strategy = none\n\ttransactional.id = null\n";
     lab.write("3.9.log", old);
     lab.write(
         "4.0.log",
@@ -342,7 +343,7 @@ fn a_dynamic_value_wins_over_a_logged_one() {
     );
 
     let (log, dynamic) = (
-        "--properties broker-4.4.0.log",
+        "--profile kafka-4.4 --properties broker-4.4.0.log",
         "--properties configs-4.4.0.txt",
     );
     assert!(overrides(&lab, log).contains(&"num.replica.fetchers=2".to_owned()));
@@ -352,7 +353,7 @@ fn a_dynamic_value_wins_over_a_logged_one() {
     );
     for options in [
         format!("{dynamic} {log}"),
-        "--properties both.txt".to_owned(),
+        "--profile kafka-4.4 --properties both.txt".to_owned(),
     ] {
         let applied = overrides(&lab, &options);
         for setting in ["min.insync.replicas=1", "num.replica.fetchers=3"] {
@@ -367,7 +368,7 @@ fn a_dynamic_value_wins_over_a_logged_one() {
     );
     replay(&lab, "cluster.toml --duration 1s --properties two.txt")
         .code(3)
-        .out_has("num.replica.fetchers is not used");
+        .out_has("the brokers disagree on num.replica.fetchers");
 }
 
 #[test]
@@ -386,23 +387,6 @@ fn only_the_latest_block_of_a_broker_counts() {
         overrides(&lab, "--properties server.log"),
         ["min.insync.replicas=2"]
     );
-}
-
-#[test]
-fn the_mixed_lines_of_two_brokers_are_told_apart() {
-    let lab = lab();
-    let lines = [
-        "a | INFO KafkaConfig values: ",
-        "b | INFO KafkaConfig values: ",
-        "a | \tmin.insync.replicas = 3",
-        "b | \tmin.insync.replicas = 2",
-        "a | \tnode.id = 1",
-        "b | \tnode.id = 2",
-    ];
-    lab.write("compose.log", lines.join("\n"));
-    replay(&lab, "cluster.toml --properties compose.log")
-        .code(2)
-        .err_has("is 2, and 3 in compose.log:3");
 }
 
 #[test]

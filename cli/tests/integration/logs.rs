@@ -89,7 +89,7 @@ fn settings_of_real_brokers_are_used() {
     let lab = Lab::new();
     lab.write(
         "server.properties",
-        "log.dirs=/data\nreplica.lag.time.max.ms=60000\nno.such.key=1\n",
+        "log.dirs=/data\nreplica.lag.time.max.ms=60000\nno.such.key=1\nzookeeper.session.timeout.ms=30000\n",
     );
     let args = [
         "replay",
@@ -110,7 +110,7 @@ fn settings_of_real_brokers_are_used() {
     let got = got
         .err_has("not simulated: log.dirs")
         .err_has("not settings of Kafka: server.properties:3")
-        .err_has("1 of 3 settings are used");
+        .err_has("2 of 4 settings are used");
     assert_eq!(
         got.json()["cells"][0]["metrics"]["isr_shrinks"]["mean"],
         0.0

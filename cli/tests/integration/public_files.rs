@@ -22,7 +22,7 @@ fn another_version_is_unused() {
     let lab = lab();
     let run = |options: &str| {
         lab.run_line(&format!(
-            "isrlab replay last-replica.toml --properties kafka.env --strict --no-files{options}"
+            "isrlab replay last-replica.toml --properties kafka.env --allow controllers --strict --no-files{options}"
         ))
     };
     run("").code(3).out_has("use --profile kafka-3.9");

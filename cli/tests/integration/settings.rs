@@ -120,7 +120,7 @@ fn the_other_names_decide_who_gets_a_shared_setting() {
         ("consumer.", &consumer),
         (
             "group.id=a\nclient.rack=a\nshare.acquire.mode=record_limit\n",
-            &format!("share.acquire.mode=record_limit {consumer}"),
+            &format!("{consumer} share.acquire.mode=record_limit"),
         ),
     ] {
         lab.write("file", format!("{text}request.timeout.ms=9000\n"));
@@ -546,4 +546,47 @@ fn a_varied_setting_of_a_file_does_not_count_as_used() {
     let sweep =
         "sweep gate.toml --seeds 1 --duration 1s --vary min.insync.replicas=1,2 --properties";
     run(&format!("{sweep} min-isr-3.properties")).err_has("0 of 1 settings are used");
+}
+
+#[test]
+fn a_difference_says_why_and_what_resolves_it() {
+    let lab = lab();
+    lab.write("broker", "process.roles=broker\nmin.insync.replicas=2");
+    lab.write("controller", "process.roles=controller");
+    let replay = |options: &str| {
+        lab.run_line(&format!(
+            "isrlab replay t.toml --no-files --strict --properties broker {options}"
+        ))
+    };
+
+    replay("")
+        .code(3)
+        .out_has("? the settings of the controllers are unknown (broker)");
+    replay("--allow controllers").code(0);
+    lab.run_line(
+        "isrlab fuzz t.toml --no-files --strict --seeds 1 --allow all --properties broker",
+    )
+    .code(3)
+    .out_has("the settings of the controllers are unknown");
+
+    let both = "--properties controller";
+    replay(both)
+        .code(3)
+        .out_has("? min.insync.replicas=2 is not in force (broker:2)")
+        .out_has("They have Kafka's default of 1, because controller lacks the setting")
+        .out_has(
+            "--entity-default --alter --add-config min.insync.replicas=2` on a running cluster",
+        );
+    replay(&format!("{both} --allow min.insync.replicas"))
+        .code(0)
+        .out_has("which is allowed");
+
+    lab.write(
+        "controller",
+        "process.roles=controller\nmin.insync.replicas=2",
+    );
+    replay(both)
+        .code(0)
+        .out_has("so no file proves it")
+        .out_has("Passed.");
 }

@@ -436,6 +436,11 @@ impl PlanResults {
                 advice: format!("--allow {} to accept that", unused.name),
                 ..Check::not_tested(CheckId::Setting(unused.name.clone()), unused.reason)
             };
+            if let Some(difference) = unused.difference {
+                check.kind = CheckKind::Difference;
+                check.name = difference.statement;
+                check.advice = format!("{}, or {}", difference.remedy, check.advice);
+            }
             gate.apply(&mut check);
 
             let is_varied = plan

@@ -32,6 +32,8 @@ pub enum CheckKind {
     Settling,
     /// A setting of the user took effect.
     Setting,
+    /// The settings in force in a real cluster are those that its files and the scenario say.
+    Difference,
     /// Another condition without which a pass means less.
     Premise,
     /// Harm to clients that no expectation covers.

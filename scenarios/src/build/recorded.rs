@@ -18,9 +18,9 @@ use crate::check_names::{COLUMNS, ROWS};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Arrivals, Producer};
-use crate::import::UnusedSetting;
 use crate::source::position;
 use crate::suggest::{excerpt, nearest};
+use crate::unused::UnusedSetting;
 
 /// Maximum size of an input file, whose whole text stays in memory.
 const BYTES_MAX: u64 = 512 * 1024 * 1024;

@@ -24,12 +24,13 @@ use serde_path_to_error::Segment;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
+pub(crate) use self::precedence::stronger_keys;
 use crate::diagnostic::Problem;
-use crate::import::UnusedSetting;
 use crate::layer::LayerKind;
 use crate::schema::SchemaNode;
 use crate::source::{SourceSpan, Sources};
 use crate::suggest::excerpt;
+use crate::unused::UnusedSetting;
 
 /// A bandwidth below this many bytes per second gets a note if it has no unit.
 /// A higher limit would catch more forgotten units, but also more deliberately slow links.

@@ -13,7 +13,7 @@ use super::merge::{push, shift};
 use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
-use crate::import::CLIENTS;
+use crate::kafka::CLIENTS;
 use crate::layer::{LayerKind, TableKey};
 use crate::schema::SchemaNode;
 use crate::source::{SourceSpan, Sources};
@@ -62,7 +62,8 @@ fn replaced_keys(key: &str) -> &'static [&'static str] {
 }
 
 /// Replaces or adds a value in each table that `key` names. It is checked later with the rest.
-/// `start` is the offset of the override's layer.
+/// `start` is the offset of the override's layer. A setting of `--properties` without a value removes the key, so that
+/// it has Kafka's default.
 ///
 /// Returns notes about the values that it removes from the file, and about the clients that it skips.
 /// A key for all clients skips those that an earlier override names, and fails if that leaves none.
@@ -76,6 +77,8 @@ pub(super) fn apply<'a>(
     let key_span = start..start + key.len();
     let leading_space = value.len() - value.trim_start().len();
     let value_start = key_span.end + "=".len() + leading_space;
+    let is_property = sources.layer(key_span.clone().into()).kind == LayerKind::Property;
+    let is_removal = is_property && value.is_empty();
     add_broker_table(root, key, &key_span);
 
     let has_own_override = |path: &String| {
@@ -106,6 +109,10 @@ pub(super) fn apply<'a>(
                 .help(help)
         })?;
         let target = target.with_arrivals(&key_span, key)?.innermost()?;
+        if is_removal {
+            target.table.remove(target.key);
+            continue;
+        }
         let parsed = parse_value(value.trim(), value_start, target.schema.key(target.key));
 
         for other in replaced_keys(target.key) {

@@ -13,11 +13,11 @@ use toml::de::{DeString, DeTable, DeValue};
 use super::join_dotted_keys;
 use super::overrides::{as_table, named_tables};
 use crate::diagnostic::Problem;
-use crate::import::UnusedSetting;
 use crate::layer::LayerKind;
 use crate::schema::SchemaNode;
 use crate::source::{SourceSpan, Sources};
 use crate::suggest::excerpt;
+use crate::unused::UnusedSetting;
 
 /// The TOML tables that hold defaults, each with the sections that inherit those defaults and can replace them. For
 /// example, a `[[topic]]` inherits from `[settings]`.
@@ -65,7 +65,7 @@ fn two_way_key(key: &str) -> Option<&'static str> {
 
 /// Returns the keys that take precedence over the default `key` if a table of `section` has them. For example,
 /// `log.roll.ms` and a topic's `segment.ms` both take precedence over `log.roll.hours`.
-fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
+pub(crate) fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
     match key {
         _ if section == "mirror" && key.ends_with("latency") => {
             vec!["source.latency", "target.latency"]

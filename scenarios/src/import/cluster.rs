@@ -1,4 +1,4 @@
-//! Compares the version, the racks and the number of replicas in a user's files with the simulated cluster.
+//! Compares the version, the kind of controller, the ELR and the racks in a user's files with the simulated cluster.
 //!
 //! The scenario decides these. If the files say something else, that is an unused setting. A *place* is `FILE:LINE`.
 
@@ -7,16 +7,17 @@ use std::collections::BTreeMap;
 use isrlab_protocol::Profile;
 use isrlab_protocol::controller::ControllerKind;
 use isrlab_protocol::profile::KafkaVersion;
-use isrlab_sim::spec::{BrokerSpec, TopicSpec};
+use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
-use super::java::{Entry, Source};
-use super::{UnusedSetting, is_settings_key};
+use super::dump::LoggedElr;
+use super::java::Entry;
+use crate::kafka::ELR;
+use crate::unused::UnusedSetting;
 
 /// The name of an unused version, for `--allow`.
 pub(crate) const VERSION: &str = "version";
 const RACK: &str = "broker.rack";
-pub(super) const FACTOR: &str = "default.replication.factor";
 pub(super) const PROTOCOL: &str = "inter.broker.protocol.version";
 
 /// The names under which a file states the release of Kafka. They are no settings of Kafka.
@@ -41,39 +42,43 @@ struct PlacedBroker {
 
 /// The facts about the cluster, collected from all files.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StatedCluster {
+pub(super) struct StatedCluster {
     versions: Vec<StatedVersion>,
     brokers: Vec<PlacedBroker>,
-    /// Each `default.replication.factor` with its place; `None` if it is no number.
-    replication_factors: Vec<(Option<usize>, String)>,
-    /// The simulated settings in the files of each node, by their names. A key is the node's group and its id.
-    own_settings: BTreeMap<(NodeGroup, i32), BTreeMap<String, StatedValue>>,
-    /// The values of the simulated settings in the files without a node's id. They are for all nodes.
-    shared_settings: BTreeMap<String, String>,
-}
-
-/// Nodes whose files should list the same settings.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum NodeGroup {
-    /// The nodes with this value of `process.roles`.
-    Roles(String),
-    /// The brokers for which `kafka-configs` lists only the dynamic settings.
-    Dynamic,
-}
-
-/// The value of a simulated setting in the file of one node.
-#[derive(Clone, Debug)]
-struct StatedValue {
-    /// This text may be a secret.
-    text: String,
-    place: String,
+    /// For each kind of controller, a file that configures it. The key is `true` for ZooKeeper and `false` for KRaft.
+    controller_files: BTreeMap<bool, String>,
+    /// What each log says about the ELR, and where.
+    logged_elr: Vec<(LoggedElr, String)>,
 }
 
 /// Returns the numbers of a version of the protocol: `3.9` for `3.9-IV0`.
-pub(super) fn numbers_of(version: &str) -> &str {
+fn numbers_of(version: &str) -> &str {
     version
         .split_once("-IV")
         .map_or(version, |(numbers, _)| numbers)
+}
+
+/// Returns the release of Kafka that a text such as `3.9.1`, `3.9-IV0` or `7.9.0-ccs` stands for; `None` if no profile
+/// covers it.
+pub(super) fn release_of(text: &str) -> Option<KafkaVersion> {
+    let confluent = text.strip_suffix("-ccs").or(text.strip_suffix("-ce"));
+    let release = match confluent {
+        Some(numbers) => series_in_confluent_platform(numbers)?,
+        None => KafkaVersion::from_name(numbers_of(text))?,
+    };
+    Profile::covering(release, None).map(|_| release)
+}
+
+/// Returns the series of Kafka in a release of Confluent Platform from 5.0 on. Their patch numbers do not correspond.
+fn series_in_confluent_platform(numbers: &str) -> Option<KafkaVersion> {
+    let (major, minor) = numbers.split('.').map(str::parse::<u8>).next_tuple()?;
+    let minor = u32::from(minor.ok()?);
+    match major.ok()? {
+        5 => Some(KafkaVersion::new(2, minor)),
+        6 => Some(KafkaVersion::new(2, minor + 6)),
+        major @ 7.. => Some(KafkaVersion::new(u32::from(major) - 4, minor)),
+        _ => None,
+    }
 }
 
 /// Whether a version of the protocol, such as `3.9-IV0`, belongs to the same series as a `release`.
@@ -89,7 +94,7 @@ impl StatedCluster {
         let Some(entry) = releases.last() else {
             return false;
         };
-        self.add_version(entry.value.as_str(), format!("{file}:{}", entry.line));
+        self.add_version(release_of(&entry.value), entry.place(file));
         true
     }
 
@@ -100,62 +105,137 @@ impl StatedCluster {
         entries: &BTreeMap<&str, &Entry>,
         file: &str,
     ) -> bool {
-        let is_chosen =
-            |entry: &&&Entry| !entry.value.is_empty() && entry.source != Source::Default;
+        let is_chosen = |entry: &&&Entry| !entry.value.is_empty() && !entry.is_default;
         let entry = |name| entries.get(name).filter(is_chosen);
-        let place = |entry: &Entry| format!("{file}:{}", entry.line);
+
+        // A node with `process.roles` uses KRaft (`KafkaConfig.requiresZookeeper` in Kafka 3.9).
+        let roles = entry("process.roles");
+        let names_controller = roles.or(entry("zookeeper.connect")).is_some();
+        if names_controller {
+            self.controller_files
+                .insert(roles.is_none(), file.to_owned());
+        }
 
         let protocol = entry(PROTOCOL);
         if let Some(protocol) = protocol {
-            self.add_version(&protocol.value, place(protocol));
+            self.add_version(release_of(&protocol.value), protocol.place(file));
         }
 
-        let factor = entry(FACTOR);
-        self.replication_factors
-            .extend(factor.map(|factor| (factor.value.parse().ok(), place(factor))));
-
-        let roles = entry("process.roles").map_or("broker", |roles| &roles.value);
-        let simulated = entries
-            .values()
-            .filter(|entry| is_settings_key(&entry.name));
-        if let Some(id) = id {
-            let is_dynamic = entries.values().all(|entry| entry.source.is_dynamic());
-            let group = if is_dynamic {
-                NodeGroup::Dynamic
-            } else {
-                NodeGroup::Roles(roles.to_owned())
-            };
-            let own = self.own_settings.entry((group, id)).or_default();
-            for entry in simulated {
-                let text = entry.value.clone();
-                let place = place(entry);
-                own.insert(entry.name.clone(), StatedValue { text, place });
-            }
-        } else {
-            let values = simulated.map(|entry| (entry.name.clone(), entry.value.clone()));
-            self.shared_settings.extend(values);
-        }
-
-        let is_broker = roles.contains("broker");
+        let is_broker = roles.is_none_or(|roles| roles.value.contains("broker"));
         let rack = entry(RACK).filter(|_| is_broker);
         if let Some(rack) = rack {
             self.brokers.push(PlacedBroker {
                 id,
                 rack: rack.value.clone(),
-                place: place(rack),
+                place: rack.place(file),
             });
         }
-        protocol.is_some() || factor.is_some() || rack.is_some()
+        names_controller || protocol.is_some() || rack.is_some()
     }
 
-    /// Records a version such as `3.9.1` or `3.9-IV0`.
-    fn add_version(&mut self, text: &str, place: String) {
-        let profile = Profile::covering_name(numbers_of(text));
+    /// Records a version. `None` stands for a version that isrlab does not know.
+    pub(super) fn add_version(&mut self, version: Option<KafkaVersion>, place: String) {
+        let profile = version.and_then(|version| Profile::covering(version, None));
         self.versions.push(StatedVersion { profile, place });
     }
 
+    pub(super) fn add_elr(&mut self, elr: LoggedElr, place: String) {
+        self.logged_elr.push((elr, place));
+    }
+
+    /// Reports a log that contradicts the ELR in all `simulated` profiles that can have it.
+    pub(super) fn other_elr(&self, simulated: &[Profile]) -> Option<UnusedSetting> {
+        // A feature level is certain, and `metadata.version` only implies one.
+        let logs = self.logged_elr.iter();
+        let (logged, place) = logs.min_by_key(|(elr, _)| *elr == LoggedElr::OffByDefault)?;
+        let is_enabled = *logged == LoggedElr::Enabled;
+
+        let supporting = simulated.iter().filter(|profile| profile.supports_elr());
+        if supporting.map(Profile::has_elr).all_equal_value().ok()? == is_enabled {
+            return None;
+        }
+
+        let (simulated_state, state) = if is_enabled {
+            ("off", "on")
+        } else {
+            ("on", "off")
+        };
+        let reason = match logged {
+            LoggedElr::OffByDefault => {
+                "its metadata.version is older than 4.1, so the ELR is off unless an operator has enabled it"
+            }
+            _ => "the controller has logged that feature level",
+        };
+        let statement =
+            format!("the ELR is {state} in the cluster, but {simulated_state} in the simulation");
+        let remedy = format!("--set {ELR}={}", u8::from(is_enabled));
+        Some(UnusedSetting::new(ELR, place, reason).differing(statement, remedy))
+    }
+
+    /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say, or disagree.
+    fn has_zookeeper(&self) -> Option<bool> {
+        self.controller_files.keys().copied().exactly_one().ok()
+    }
+
+    /// Calls [`Self::other_controller`] for each kind of controller in the files. Returns each mismatch, paired with
+    /// `true` if its file configures ZooKeeper.
+    pub(super) fn other_controllers(
+        &self,
+        profiles: &[Profile],
+    ) -> impl Iterator<Item = (bool, UnusedSetting)> {
+        self.controller_files
+            .iter()
+            .filter_map(|(&has_zookeeper, file)| {
+                Some((
+                    has_zookeeper,
+                    self.other_controller(has_zookeeper, file, profiles)?,
+                ))
+            })
+    }
+
+    /// Reports a mismatch if `file` configures ZooKeeper and any of the `profiles` simulates KRaft, or the reverse.
+    ///
+    /// The report suggests the profile for the brokers' release or `inter.broker.protocol.version`, or else the newest
+    /// profile with the file's kind of controller.
+    fn other_controller(
+        &self,
+        has_zookeeper: bool,
+        file: &str,
+        profiles: &[Profile],
+    ) -> Option<UnusedSetting> {
+        let name = if has_zookeeper {
+            "zookeeper.connect"
+        } else {
+            "process.roles"
+        };
+        let wanted = if has_zookeeper { "ZooKeeper" } else { "KRaft" };
+        let simulated = if has_zookeeper { "KRaft" } else { "ZooKeeper" };
+        let others = profile_names(profiles, |profile| {
+            profile.controller.has_zookeeper() != has_zookeeper
+        })?;
+
+        let controller = if has_zookeeper {
+            ControllerKind::ZooKeeper
+        } else {
+            ControllerKind::Kraft
+        };
+        let suggested = match self.profile(Some(has_zookeeper)) {
+            Some(profile) if profile.controller.has_zookeeper() == has_zookeeper => profile,
+            _ => Profile::latest(
+                self.profile(None).and_then(|own| own.version),
+                Some(controller),
+            ),
+        };
+
+        let reason = format!(
+            "the settings are for {wanted}, but {simulated} is simulated under {others}; use a profile such as --profile {}",
+            suggested.name()
+        );
+        Some(UnusedSetting::new(name, file, &reason))
+    }
+
     /// Returns the profile of the first known version, with ZooKeeper if the files use it and the version has it.
-    pub(super) fn profile(&self, has_zookeeper: Option<bool>) -> Option<Profile> {
+    fn profile(&self, has_zookeeper: Option<bool>) -> Option<Profile> {
         let profile = self
             .versions
             .iter()
@@ -164,11 +244,7 @@ impl StatedCluster {
     }
 
     /// Reports each version that none of the `simulated` profiles has.
-    pub(super) fn other_versions(
-        &self,
-        simulated: &[Profile],
-        has_zookeeper: Option<bool>,
-    ) -> Vec<UnusedSetting> {
+    pub(super) fn other_versions(&self, simulated: &[Profile]) -> Vec<UnusedSetting> {
         // The kind of controller has its own report.
         let is_simulated = |profile: &Profile| {
             simulated
@@ -188,7 +264,7 @@ impl StatedCluster {
                         .map(Profile::base_name)
                         .unique()
                         .join(" or "),
-                    with_controller(profile, has_zookeeper).name()
+                    with_controller(profile, self.has_zookeeper()).name()
                 ),
             };
             unused.push(UnusedSetting::new(VERSION, place, &reason));
@@ -200,48 +276,9 @@ impl StatedCluster {
             .collect()
     }
 
-    /// Reports each setting that one node has, and another node of the same group lacks.
-    pub(crate) fn partial_settings(&self) -> Vec<UnusedSetting> {
-        let mut partial = Vec::new();
-        for ((group, _), settings) in &self.own_settings {
-            for (name, StatedValue { text, place }) in settings {
-                let lacking = self.own_settings.iter().find(|((other_group, _), other)| {
-                    other_group == group && !other.contains_key(name)
-                });
-                let shared = self.shared_settings.get(name);
-                if let Some(((_, id), _)) = lacking
-                    && !shared.is_some_and(|shared| shared.eq_ignore_ascii_case(text))
-                {
-                    let reason = format!(
-                        "the file of node {id} lacks it, but all simulated brokers share their settings"
-                    );
-                    partial.push(UnusedSetting::new(name, place, &reason));
-                }
-            }
-        }
-        partial
-            .into_iter()
-            .unique_by(|setting| setting.name.clone())
-            .collect()
-    }
-
-    /// Reports a `default.replication.factor` that one of the topics does not have. It changes no topic.
-    pub(crate) fn other_factor(&self, topics: &[TopicSpec]) -> Option<UnusedSetting> {
-        let partitions = || topics.iter().flat_map(|topic| &topic.partitions);
-        let differs = |factor: Option<usize>| {
-            partitions().any(|partition| Some(partition.replicas.len()) != factor)
-        };
-        let (_, place) = self
-            .replication_factors
-            .iter()
-            .find(|(factor, _)| differs(*factor))?;
-        let reason = "a topic of the scenario has another number of replicas";
-        Some(UnusedSetting::new(FACTOR, place, reason))
-    }
-
     /// Warns if the files group brokers into racks differently from the scenario, whose brokers are `simulated`. The
     /// names of the racks do not matter.
-    pub(crate) fn other_racks(&self, simulated: &[BrokerSpec]) -> Option<UnusedSetting> {
+    pub(super) fn other_racks(&self, simulated: &[BrokerSpec]) -> Option<UnusedSetting> {
         let place = &self.brokers.first()?.place;
 
         // Either all simulated brokers have a rack, or none.
@@ -339,10 +376,23 @@ fn group_sizes<'a>(names: impl Iterator<Item = &'a String>) -> Vec<usize> {
 }
 
 /// Returns the profile of the same version with ZooKeeper, if the files use it and there is one.
-pub(super) fn with_controller(profile: &Profile, has_zookeeper: Option<bool>) -> Profile {
+fn with_controller(profile: &Profile, has_zookeeper: Option<bool>) -> Profile {
     let with_zookeeper = profile
         .version
         .filter(|_| has_zookeeper == Some(true))
         .and_then(|version| Profile::covering(version, Some(ControllerKind::ZooKeeper)));
     with_zookeeper.unwrap_or_else(|| profile.clone())
+}
+
+/// Returns the comma-separated names of the profiles that meet `condition`; `None` if no profile does.
+pub(crate) fn profile_names(
+    profiles: &[Profile],
+    condition: impl Fn(&Profile) -> bool,
+) -> Option<String> {
+    let names = profiles
+        .iter()
+        .filter(|profile| condition(profile))
+        .map(Profile::name)
+        .join(", ");
+    (!names.is_empty()).then_some(names)
 }

@@ -10,12 +10,12 @@ use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
 use isrlab_protocol::share::ShareRules;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampRules};
 
+use super::cluster;
 use super::dump::Section;
-use super::java::Source;
+use super::names::is_default;
 use super::versioned::{self, BY_VERSION};
-use super::{BROKER, cluster, is_default};
 use crate::file::{Settings, property_value};
-use crate::kafka::fixed_default;
+use crate::kafka::{BROKER, FACTOR, fixed_default};
 use crate::schema::{SchemaNode, literal_default};
 
 const ACKS: &str = "acks";
@@ -57,24 +57,25 @@ pub(crate) fn broker_defaults(profile: &Profile) -> Settings {
     defaults
 }
 
-/// Returns the release that wrote a dump, as far as the dump shows it.
-pub(super) fn own_version(section: &Section) -> Option<KafkaVersion> {
+/// Returns the release that wrote a dump, as far as the dump shows it, and the number of the line that shows it.
+pub(super) fn own_release(section: &Section) -> Option<(KafkaVersion, usize)> {
     let logged = section.dump.as_ref()?.release.as_ref();
-    // A vendor's release, such as 7.6.0-ccs, is no release of Kafka.
-    let logged = logged.map(|(text, _)| text.as_str());
-    let logged = logged.filter(|text| Profile::covering_name(text).is_some());
+    let logged = logged.and_then(|(text, line)| Some((cluster::release_of(text)?, *line)));
 
     // Before Kafka 4.0, the default of this setting is the broker's own version.
-    let protocol = section.value(cluster::PROTOCOL).map(cluster::numbers_of);
-    KafkaVersion::from_name(logged.or(protocol)?)
+    let protocol = section
+        .entries
+        .iter()
+        .find(|entry| entry.name == cluster::PROTOCOL);
+    logged.or_else(|| Some((cluster::release_of(&protocol?.value)?, protocol?.line)))
 }
 
-/// Gives each entry of a dump the source [`Source::Default`] if it has that value. `owner` wrote the dump.
+/// Marks each entry of a dump that has Kafka's default. `owner` wrote the dump.
 pub(super) fn mark_defaults(section: &mut Section, owner: &str, simulated: &[Profile]) {
-    let version = own_version(section);
+    let version = own_release(section).map(|(version, _)| version);
     let tables = simulated_defaults(owner, version, simulated);
 
-    let mut sources = Vec::new();
+    let mut marks = Vec::new();
     for entry in &section.entries {
         let (name, value) = (entry.name.as_str(), entry.value.as_str());
         // Kafka logs `acks=all` as -1.
@@ -87,20 +88,15 @@ pub(super) fn mark_defaults(section: &mut Section, owner: &str, simulated: &[Pro
         let has_default = match fixed_default(owner, name) {
             Some(BY_VERSION) => versioned::is_own_default(name, value, section, version),
             Some(default) => is_default(default, value),
-            None if name == cluster::FACTOR => value == "1",
+            None if name == FACTOR => value == "1",
             None if name == cluster::PROTOCOL => cluster::is_in_series(value, version),
             None => tables.iter().any(|table| has_value(table, name, value)),
         };
-        let is_unwritten = entry.source == Source::Dumped && has_default;
-        sources.push(if is_unwritten {
-            Source::Default
-        } else {
-            entry.source
-        });
+        marks.push(has_default && !entry.source.is_dynamic());
     }
 
-    for (entry, source) in section.entries.iter_mut().zip(sources) {
-        entry.source = source;
+    for (entry, has_default) in section.entries.iter_mut().zip(marks) {
+        entry.is_default |= has_default;
     }
 }
 
@@ -157,7 +153,7 @@ pub(super) fn correct_overruled_defaults(section: &mut Section) {
     let is_timeout_too_short = number(DELIVERY_TIMEOUT).is_some_and(|ms| ms < attempt_ms);
 
     for entry in &mut section.entries {
-        if entry.source != Source::Default {
+        if !entry.is_default {
             continue;
         }
         if entry.name == IDEMPOTENCE && forbids_idempotence {

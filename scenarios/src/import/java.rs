@@ -17,8 +17,8 @@ pub(super) struct Entry {
     /// The line of the file on which it starts, from 1.
     pub line: usize,
     pub source: Source,
-    /// Whether a dynamic value in another place takes precedence.
-    pub is_replaced: bool,
+    /// Whether a dump lists the value only because it is Kafka's default.
+    pub is_default: bool,
 }
 
 impl Entry {
@@ -28,20 +28,27 @@ impl Entry {
             value: value.to_owned(),
             line,
             source,
-            is_replaced: false,
+            is_default: false,
         }
+    }
+
+    /// Returns `FILE:LINE`.
+    pub(super) fn place(&self, file: &str) -> String {
+        format!("{file}:{}", self.line)
     }
 }
 
-/// Who has chosen the value of an [`Entry`]. The two dynamic sources are in the order of their precedence.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// Where a value comes from. A later source takes precedence (KIP-226).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Source {
-    /// Kafka has printed its default.
-    Default,
-    /// Kafka has printed the value, and it is not known to be a default.
-    Dumped,
+    /// The files lack the setting.
+    Absent,
     /// The user has written it into a file.
     Written,
+    /// A node or a client has logged it.
+    Logged,
+    /// `kafka-configs` has printed it for a running broker, and it is not dynamic.
+    Described,
     /// An operator has set it for all running brokers.
     DynamicForCluster,
     /// An operator has set it for one running broker.

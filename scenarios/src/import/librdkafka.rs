@@ -3,8 +3,7 @@
 //! Scenarios use the Java names. The names and values of librdkafka are from its CONFIGURATION.md.
 
 use super::java::Entry;
-use super::{BROKER, split_client};
-use crate::kafka::{is_setting, is_setting_of};
+use crate::kafka::{BROKER, is_setting, is_setting_of, split_client};
 
 /// The names of librdkafka, each with the name in the Java clients. Brokers also have three of them.
 pub(super) const NAMES: [(&str, &str); 15] = [

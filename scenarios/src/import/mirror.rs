@@ -8,8 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools;
 
-use super::Properties;
+use super::account::Account;
+use super::clients::Clients;
 use super::java::Entry;
+use super::names::TASKS_MAX;
+use super::value::Value;
 use super::versioned::Owner;
 use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile};
@@ -20,7 +23,6 @@ use crate::schema::SchemaNode;
 pub(super) const WRONG_PREFIX: &str = "Kafka gives a setting with this prefix to no task of the simulated flow; \
     a connector or an enabled flow takes `consumer.` and `producer.override.`";
 
-pub(super) const TASKS_MAX: &str = "tasks.max";
 const FLUSH: &str = "offset.flush.";
 const HEARTBEATS: &str = "emit.heartbeats.enabled";
 const LAG_METRIC: &str = "replication.record.lag.metric.";
@@ -237,151 +239,162 @@ fn with_prefix(name: &str, known: &str) -> String {
     words.dedup().chain([known]).join(".")
 }
 
-impl Properties {
-    /// Adds the settings of one part of Connect, and returns how many of them are used.
-    pub(super) fn add_connect(
-        &mut self,
-        reader: Reader,
-        entries: &[Entry],
-        file: &str,
-        scenario: &ScenarioFile,
-    ) -> Result<usize, LoadError> {
-        let last: BTreeMap<_, _> = entries
+/// Adds the settings of one part of Connect, and returns how many of them are used.
+pub(super) fn add_connect(
+    clients: &mut Clients,
+    account: &mut Account,
+    reader: Reader,
+    entries: &[Entry],
+    file: &str,
+    scenario: &ScenarioFile,
+) -> Result<usize, LoadError> {
+    let last: BTreeMap<_, _> = entries
+        .iter()
+        .map(|entry| (entry.name.as_str(), entry))
+        .collect();
+    // The settings of another type of connector reach no mirror.
+    let is_mirror = last
+        .get("connector.class")
+        .is_none_or(|entry| entry.value.contains("MirrorSource"));
+    let mirrors = if is_mirror {
+        &scenario.mirrors[..]
+    } else {
+        &[]
+    };
+    let flows = enabled_flows(entries, &last);
+
+    let mut handled = BTreeSet::new();
+    let mut used = 0;
+    for mirror in mirrors {
+        let flow = flow_for(mirror, &flows);
+        for (rank, route) in routes(reader, flow).into_iter().enumerate() {
+            let Some(route) = route else { continue };
+            clients.add_file(format!("mirror.{}.{}", mirror.name, route.key_prefix), file);
+            for entry in last.values() {
+                let Entry {
+                    name, value, line, ..
+                } = entry;
+                let Some(key) = route.key_for(name) else {
+                    continue;
+                };
+
+                let place = format!("{file}:{line}");
+                if let Some(schema) = SchemaNode::section("mirror").key(&key) {
+                    let full_key = format!("mirror.{}.{key}", mirror.name);
+                    account.simulated.insert(full_key.clone());
+                    clients
+                        .values
+                        .push((rank, Value::checked(&full_key, schema, entry, file)?));
+                    used += 1;
+                } else {
+                    let default = fixed_default(route.client(), &key[route.key_prefix.len()..]);
+                    used += account.check_default(Owner::Mirrors, &key, value, default, &place);
+                    account.not_simulated.insert(key);
+                }
+                handled.insert(name);
+            }
+        }
+    }
+
+    // A flow that no mirror takes cannot change the result, and neither can its settings.
+    let mut other_flows = flows.clone();
+    other_flows.truncate(CLUSTERS_MAX * CLUSTERS_MAX);
+    other_flows.retain(|&flow| {
+        let is_taken = mirrors
             .iter()
-            .map(|entry| (entry.name.as_str(), entry))
-            .collect();
-        // The settings of another type of connector reach no mirror.
-        let is_mirror = last
-            .get("connector.class")
-            .is_none_or(|entry| entry.value.contains("MirrorSource"));
-        let mirrors = if is_mirror {
-            &scenario.mirrors[..]
+            .any(|mirror| flow_for(mirror, &flows) == Some(flow));
+        !mirrors.is_empty() && !is_taken && is_declared(flow, &last)
+    });
+    if !other_flows.is_empty() {
+        account.readings.push(format!(
+            "{file}: a flow without its own [[mirror]] is not simulated ({} of {} flows)",
+            other_flows.len(),
+            flows.len()
+        ));
+    }
+    let other_routes: Vec<Route> = other_flows
+        .into_iter()
+        .flat_map(|flow| routes(reader, Some(flow)))
+        .flatten()
+        .collect();
+
+    for entry in last.values() {
+        if handled.contains(&entry.name) {
+            continue;
+        }
+        if let Some(key) = other_routes
+            .iter()
+            .find_map(|route| route.key_for(&entry.name))
+        {
+            account
+                .not_applicable
+                .insert(format!("{key} of another flow"));
         } else {
-            &[]
-        };
-        let flows = enabled_flows(entries, &last);
-
-        let mut handled = BTreeSet::new();
-        let mut used = 0;
-        for mirror in mirrors {
-            let flow = flow_for(mirror, &flows);
-            for (rank, route) in routes(reader, flow).into_iter().enumerate() {
-                let Some(route) = route else { continue };
-                for entry in last.values() {
-                    let Entry {
-                        name, value, line, ..
-                    } = entry;
-                    let Some(key) = route.key_for(name) else {
-                        continue;
-                    };
-
-                    let place = format!("{file}:{line}");
-                    if let Some(schema) = SchemaNode::section("mirror").key(&key) {
-                        let full_key = format!("mirror.{}.{key}", mirror.name);
-                        self.insert(&full_key, rank, entry, schema, &place, scenario)?;
-                        used += 1;
-                    } else {
-                        let default = fixed_default(route.client(), &key[route.key_prefix.len()..]);
-                        used += self.check_default(Owner::Mirrors, &key, value, default, &place);
-                        self.not_simulated.insert(key);
-                    }
-                    handled.insert(name);
-                }
-            }
+            let place = format!("{file}:{}", entry.line);
+            used += add_other(account, &entry.name, &entry.value, &place, mirrors);
         }
-
-        // A flow that no mirror takes cannot change the result, and neither can its settings.
-        let mut other_flows = flows.clone();
-        other_flows.truncate(CLUSTERS_MAX * CLUSTERS_MAX);
-        other_flows.retain(|&flow| {
-            let is_taken = mirrors
-                .iter()
-                .any(|mirror| flow_for(mirror, &flows) == Some(flow));
-            !mirrors.is_empty() && !is_taken && is_declared(flow, &last)
-        });
-        if !other_flows.is_empty() {
-            self.readings.push(format!(
-                "{file}: a flow without its own [[mirror]] is not simulated ({} of {} flows)",
-                other_flows.len(),
-                flows.len()
-            ));
-        }
-        let other_routes: Vec<Route> = other_flows
-            .into_iter()
-            .flat_map(|flow| routes(reader, Some(flow)))
-            .flatten()
-            .collect();
-
-        for entry in last.values() {
-            if handled.contains(&entry.name) {
-                continue;
-            }
-            if let Some(key) = other_routes
-                .iter()
-                .find_map(|route| route.key_for(&entry.name))
-            {
-                self.not_applicable.insert(format!("{key} of another flow"));
-            } else {
-                let place = format!("{file}:{}", entry.line);
-                used += self.add_other(&entry.name, &entry.value, &place, mirrors);
-            }
-        }
-        Ok(used)
     }
+    Ok(used)
+}
 
-    /// Records a setting of Connect that has reached none of the `mirrors`. Returns 1 if it counts as used, else 0.
-    fn add_other(&mut self, name: &str, value: &str, place: &str, mirrors: &[Mirror]) -> usize {
-        let has_mirror = !mirrors.is_empty();
-        let is_simulated = |name: &str| {
-            let keys = [Mirror::CONSUMER, Mirror::PRODUCER].map(|prefix| format!("{prefix}{name}"));
-            name == TASKS_MAX
-                || name.starts_with(FLUSH)
-                || keys
-                    .iter()
-                    .any(|key| SchemaNode::section("mirror").key(key).is_some())
-        };
+/// Records a setting of Connect that has reached none of the `mirrors`. Returns 1 if it counts as used, else 0.
+fn add_other(
+    account: &mut Account,
+    name: &str,
+    value: &str,
+    place: &str,
+    mirrors: &[Mirror],
+) -> usize {
+    let has_mirror = !mirrors.is_empty();
+    let is_simulated = |name: &str| {
+        let keys = [Mirror::CONSUMER, Mirror::PRODUCER].map(|prefix| format!("{prefix}{name}"));
+        name == TASKS_MAX
+            || name.starts_with(FLUSH)
+            || keys
+                .iter()
+                .any(|key| SchemaNode::section("mirror").key(key).is_some())
+    };
 
-        // The prefix is unknown, so look for the longest ending that is a setting.
-        let endings = name.match_indices('.').map(|(dot, _)| &name[dot + 1..]);
-        let known = [name]
-            .into_iter()
-            .chain(endings)
-            .find(|ending| is_setting(ending) || is_connect_setting(ending));
-        match known {
-            // These have already selected the flows and the mirrors.
-            Some("clusters" | "enabled" | "connector.class") => {}
-            Some(known @ "connector.client.config.override.policy")
-                if has_mirror
-                    && !value
-                        .trim_end_matches("ConnectorClientConfigOverridePolicy")
-                        .ends_with("All") =>
-            {
-                self.note_unused(known, place, "only the policy All is simulated");
-            }
-            // The admin client shares names with the other clients, but is not simulated.
-            Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
-                self.not_simulated.insert(known.to_owned());
-                if has_mirror {
-                    let default = fixed_default("connect", known);
-                    return self.check_default(Owner::Mirrors, known, value, default, place);
-                }
-            }
-            // The setting is simulated, but no route has brought it to a mirror.
-            Some(known) => {
-                let name = with_prefix(name, known);
-                if has_mirror {
-                    self.note_unused(&name, place, WRONG_PREFIX);
-                }
-                self.not_applicable.insert(name);
-            }
-            None => {
-                let bare = ["override.", "producer.", "consumer."]
-                    .iter()
-                    .find_map(|prefix| name.rsplit_once(prefix))
-                    .or_else(|| name.split_once("->")?.1.split_once('.'));
-                self.add_unknown(bare.map_or(name, |(_, rest)| rest), place);
+    // The prefix is unknown, so look for the longest ending that is a setting.
+    let endings = name.match_indices('.').map(|(dot, _)| &name[dot + 1..]);
+    let known = [name]
+        .into_iter()
+        .chain(endings)
+        .find(|ending| is_setting(ending) || is_connect_setting(ending));
+    match known {
+        // These have already selected the flows and the mirrors.
+        Some("clusters" | "enabled" | "connector.class") => {}
+        Some(known @ "connector.client.config.override.policy")
+            if has_mirror
+                && !value
+                    .trim_end_matches("ConnectorClientConfigOverridePolicy")
+                    .ends_with("All") =>
+        {
+            account.note_unused(known, place, "only the policy All is simulated");
+        }
+        // The admin client shares names with the other clients, but is not simulated.
+        Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
+            account.not_simulated.insert(known.to_owned());
+            if has_mirror {
+                let default = fixed_default("connect", known);
+                return account.check_default(Owner::Mirrors, known, value, default, place);
             }
         }
-        0
+        // The setting is simulated, but no route has brought it to a mirror.
+        Some(known) => {
+            let name = with_prefix(name, known);
+            if has_mirror {
+                account.note_unused(&name, place, WRONG_PREFIX);
+            }
+            account.not_applicable.insert(name);
+        }
+        None => {
+            let bare = ["override.", "producer.", "consumer."]
+                .iter()
+                .find_map(|prefix| name.rsplit_once(prefix))
+                .or_else(|| name.split_once("->")?.1.split_once('.'));
+            account.add_unknown(bare.map_or(name, |(_, rest)| rest), place);
+        }
     }
+    0
 }

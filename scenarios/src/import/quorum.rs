@@ -8,34 +8,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
+use super::account::Account;
 use super::java::{Entry, Source};
-use super::{DEFAULT_RANK, Properties, Setting, UnusedSetting, layers_for};
+use super::value::Value;
 use crate::file::{Node, ScenarioFile, VOTERS_MAX};
 
-const ROLES: &str = "process.roles";
+pub(super) const ROLES: &str = "process.roles";
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
 
-/// The settings about fencing and elections. With KRaft, the controllers' values decide (`ControllerServer`,
-/// `QuorumConfig` in Kafka 4.3).
-const CONTROLLER_SETTINGS: [&str; 6] = [
-    "auto.leader.rebalance.enable",
-    "broker.session.timeout.ms",
-    "controller.quorum.election.timeout.ms",
-    "controller.quorum.fetch.timeout.ms",
-    "leader.imbalance.check.interval.seconds",
-    "unclean.leader.election.enable",
-];
-
-const ONLY_A_BROKER: &str = "the controllers' value decides, and this node is only a broker; add their file with the same value";
-
-pub(crate) const UNPLACED: &str = "the files do not say which of the scenario's nodes are voters; \
+pub(super) const UNPLACED: &str = "the files do not say which of the scenario's nodes are voters; \
     name them, as in controller.voters = [1, 2, 3]";
 
 /// The facts about the controllers, collected from all files.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Controllers {
-    /// `FILE:LINE` of the latest information; `None` if there is none since the voters were last placed.
+    /// `FILE:LINE` of the latest information; `None` if there is none.
     place: Option<String>,
     /// Some node is both a broker and a controller.
     has_combined: bool,
@@ -123,54 +111,24 @@ impl Controllers {
             .collect();
         (1..=VOTERS_MAX).contains(&voters.len()).then_some(voters)
     }
-}
 
-impl Properties {
-    /// Skips a setting that the node with these `entries` does not read, because of its roles. Returns whether it did.
-    pub(super) fn skip_for_roles(
-        &mut self,
-        entry: &Entry,
-        entries: &BTreeMap<&str, &Entry>,
-        place: &str,
-        scenario: &ScenarioFile,
-    ) -> bool {
-        let Entry { name, value, .. } = entry;
-        let roles = entries.get(ROLES).map_or("", |roles| &roles.value);
-        let is_for_controllers = CONTROLLER_SETTINGS.contains(&name.as_str());
-
-        // A dump also has the defaults of the other role. They say nothing about the nodes that have that role.
-        if entry.source == Source::Default {
-            let other_role = if is_for_controllers {
-                "broker"
-            } else {
-                "controller"
-            };
-            return roles == other_role;
-        }
-
-        // The controllers also read a dynamic setting of the whole cluster.
-        if roles != "broker" || !is_for_controllers || entry.source == Source::DynamicForCluster {
-            return false;
-        }
-        let unused = UnusedSetting::new(name, place, ONLY_A_BROKER);
-        let layers = layers_for(name, &value.to_lowercase(), place, scenario);
-        self.misplaced.push((unused, layers));
-        true
-    }
-
-    /// Adds the voters of all files that were read. A scenario's own voters stay, because the files
+    /// Returns `controller.voters` for a scenario with these `brokers`. A scenario's own voters stay, because the files
     /// lack their racks.
-    pub(crate) fn place_voters(&mut self, scenario: &ScenarioFile, brokers: &[BrokerSpec]) {
-        let Some(place) = self.controllers.place.take() else {
-            return;
-        };
+    pub(super) fn place_voters(
+        &self,
+        scenario: &ScenarioFile,
+        brokers: &[BrokerSpec],
+        account: &mut Account,
+    ) -> Option<Value> {
+        let place = self.place.as_ref()?;
         // Without racks, no fault of a broker affects a dedicated voter. Either all brokers have a rack, or none.
-        let can_fail = self.controllers.has_combined || brokers[0].rack.is_some();
+        let can_fail = self.has_combined || brokers[0].rack.is_some();
         if !can_fail && scenario.voters.is_empty() {
-            return;
+            return None;
         }
-        let Some(voters) = self.controllers.voters(brokers) else {
-            return self.note_unused(ROLES, &place, UNPLACED);
+        let Some(voters) = self.voters(brokers) else {
+            account.note_unused(ROLES, place, UNPLACED);
+            return None;
         };
 
         if !scenario.voters.is_empty() {
@@ -182,31 +140,32 @@ impl Properties {
                 .filter(|voter| matches!(voter, Node::Broker(_)));
             if voters.len() != scenario.voters.len() || combined.count() != own_combined.count() {
                 let reason = "the scenario's controller.voters differ in their number or roles";
-                return self.note_unused(ROLES, &place, reason);
+                account.note_unused(ROLES, place, reason);
+            } else {
+                let note =
+                    format!("{place}: the scenario's controller.voters replace these voters");
+                account.readings.push(note);
             }
-            let note = format!("{place}: the scenario's controller.voters replace these voters");
-            return self.readings.push(note);
+            return None;
         }
 
-        let value = format!("[{}]", voters.join(", "));
-        self.readings.push(format!(
-            "{place}: the quorum is read as controller.voters = {value}"
+        let text = format!("[{}]", voters.join(", "));
+        account.readings.push(format!(
+            "{place}: the quorum is read as controller.voters = {text}"
         ));
 
-        // The settings that describe the quorum now count as simulated. Only the first carries the override.
-        let mut layers = layers_for("controller.voters", &value, &place, scenario);
-        for name in [ROLES, VOTERS, BOOTSTRAP] {
-            let was_given = self.not_simulated.remove(name);
-            if was_given || name == ROLES {
-                let setting = Setting {
-                    value: value.clone(),
-                    place: place.clone(),
-                    rank: DEFAULT_RANK,
-                    is_default: false,
-                    layers: std::mem::take(&mut layers),
-                };
-                self.simulated.insert(name.to_owned(), setting);
-            }
+        // The settings that describe the quorum now count as one simulated setting.
+        let name = "controller.voters".to_owned();
+        account.simulated.insert(name.clone());
+        for described in [ROLES, VOTERS, BOOTSTRAP] {
+            account.not_simulated.remove(described);
         }
+        Some(Value {
+            name,
+            text,
+            place: place.clone(),
+            source: Source::Written,
+            is_default: false,
+        })
     }
 }

@@ -10,8 +10,12 @@ use isrlab_protocol::timestamp::TimestampRules;
 use isrlab_sim::spec::ClusterSpec;
 
 use super::dump::Section;
-use super::{DIFFERS, UnusedSetting, is_default};
+use super::names::is_default;
 use crate::file::Mirror;
+use crate::unused::UnusedSetting;
+
+/// The reason why such a setting, or any other with a fixed default, is unused.
+pub(super) const DIFFERS: &str = "it is not simulated, and differs from its default";
 
 /// Stands for a default that depends on the version, in `fixed_settings.txt`.
 pub(super) const BY_VERSION: &str = "*";

@@ -392,8 +392,9 @@ fn a_sweep_compares_a_file_with_each_value_of_its_axis() {
     for (text, key, values, expected) in [
         (recovery, "producer.p.client.version", "4.0,4.1,4.2", 0),
         (recovery, "producer.p.client.version", "4.0,4.1,3.9", 1),
-        (session, "broker.session.timeout.ms", "20s", 0),
-        (session, "producer.p.linger.ms", "1,2", 1),
+        // One entry is for the missing controllers.
+        (session, "broker.session.timeout.ms", "20s", 1),
+        (session, "producer.p.linger.ms", "1,2", 2),
     ] {
         let axis: Axis = format!("{key}={values}").parse().unwrap();
         let unused = with_text(SCENARIO, text).unused_settings(&[axis]);

@@ -16,6 +16,7 @@ mod fetch_cost;
 mod files;
 mod guarantees;
 mod holds;
+mod in_force;
 mod invariants;
 mod keys;
 mod lag;

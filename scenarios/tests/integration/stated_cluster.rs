@@ -136,23 +136,12 @@ fn the_number_of_replicas_is_compared_after_the_overrides() {
 
 #[test]
 fn each_file_must_have_the_simulated_kind_of_controller() {
-    let [zookeeper, kraft] = ["zookeeper.connect=z:1", "process.roles=broker"];
+    let [zookeeper, kraft] = [
+        "zookeeper.connect=z:1",
+        "process.roles=broker,controller\ncontroller.quorum.voters=1@a:1",
+    ];
     for files in [[zookeeper, kraft], [kraft, zookeeper]] {
         assert_eq!(unused(&read("brokers = 3", &files)), "zookeeper.connect");
     }
     assert_eq!(unused(&read("brokers = 3", &[kraft])), "");
-}
-
-#[test]
-fn a_setting_must_be_in_the_file_of_each_broker() {
-    let first = "node.id=1\nmin.insync.replicas=2\nnum.io.threads=8";
-    let lacking = "node.id=2\nbroker.rack=a";
-    for (files, expected) in [
-        (&[first, lacking][..], "min.insync.replicas"),
-        (&[first, lacking, "min.insync.replicas=2"], ""),
-        (&[first, "node.id=2\nmin.insync.replicas=2"], ""),
-        (&[first, "node.id=9\nprocess.roles=controller"], ""),
-    ] {
-        assert_eq!(unused(&read("brokers = 3", files)), expected, "{files:?}");
-    }
 }

@@ -137,7 +137,7 @@ fn a_setting_about_replication_applies_or_is_unused() {
             "num.io.threads=2\nzookeeper.connect=z:1",
             "zookeeper.connect",
         ),
-        ("num.io.threads=2\nprocess.roles=broker", ""),
+        ("num.io.threads=2\nprocess.roles=broker", "controllers"),
         (
             "request.timeout.ms=60000\ncompression.type=lz4",
             "request.timeout.ms",

@@ -301,6 +301,7 @@ pub(super) fn caveats(results: &PlanResults) -> Vec<String> {
     }
 
     sentences.extend(untested_by_rules(results));
+    sentences.extend(results.plan.scenario.settings_caveat(&results.plan.axes));
     sentences
 }
 

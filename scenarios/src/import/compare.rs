@@ -1,0 +1,452 @@
+//! The third step: compares the settings in force with a scenario.
+//!
+//! [`values_to_simulate`] returns what the files change in the scenario. [`unused_settings`] reports what is still not
+//! simulated, and these *differences*:
+//!
+//! 1. The readers of a setting disagree.
+//! 2. A file sets a value that is not in force.
+//! 3. The files have only brokers, or only controllers.
+//! 4. The user's scenario has a value other than Kafka's default, and the files of its readers lack the setting.
+
+use isrlab_protocol::Profile;
+use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
+
+use super::java::Source;
+use super::nodes::{Node, Nodes};
+use super::quorum::UNPLACED;
+use super::read::Files;
+use super::resolve::{Conflict, InForce, MinIsr, Resolver};
+use super::value::{Value, layers_for, property_layer};
+use crate::file::ScenarioFile;
+use crate::kafka::{FACTOR, MIN_ISR, Readers};
+use crate::layer::Layer;
+use crate::unused::UnusedSetting;
+
+/// The names with which `--allow` accepts the missing files of a role.
+pub(crate) const ROLE_NAMES: [&str; 2] = ["brokers", "controllers"];
+
+/// The start of the commands about the cluster's dynamic defaults.
+const KAFKA_CONFIGS: &str =
+    "kafka-configs --bootstrap-server HOST --entity-type brokers --entity-default";
+
+/// A scenario as this step needs it. In a sweep, it has one value of each varied key.
+pub(crate) trait Simulated {
+    /// Returns the values of all layers, merged.
+    fn values(&self) -> &ScenarioFile;
+    /// Returns the cluster under each selected profile.
+    fn clusters(&self) -> Vec<ClusterSpec>;
+    /// Whether the scenario is built in, and so says nothing about the user's cluster.
+    fn is_from_library(&self) -> bool;
+    /// Returns the values of the scenario's own file that no override has replaced, and that a real file can hold.
+    fn written_values(&self) -> Vec<WrittenValue>;
+    /// Whether `--set` or `--vary` gives a value to this key of `[settings]`.
+    fn is_overridden(&self, name: &str) -> bool;
+    /// Whether the `added` layers would leave the clusters unchanged, because they only repeat a value or a default.
+    fn has_values(&self, added: Vec<Layer>) -> bool;
+    /// Whether `name` is a setting of brokers that the profile lacks or never reads.
+    fn ignores(profile: &Profile, name: &str) -> bool;
+}
+
+/// A value in the scenario's own file.
+pub(crate) struct WrittenValue {
+    /// The key for an override, such as `producer.app.acks`.
+    pub key: String,
+    /// The key within its table, such as `acks`.
+    pub name: String,
+    pub text: String,
+    /// `FILE:LINE`.
+    pub place: String,
+    pub holder: Holder,
+}
+
+/// The setting of a real file that stands for a [`WrittenValue`].
+pub(crate) enum Holder {
+    /// The nodes have a setting of the same name.
+    Nodes,
+    /// The value is a topic's or a group's own, and this setting of brokers is its default.
+    DefaultOfNodes(&'static str),
+    /// The files of the clients have it under this name, such as `producer.acks`.
+    Clients(String),
+}
+
+/// Returns the values that the files give to the settings of nodes, and to the keys that a built-in scenario loses.
+/// A value without a text removes its key.
+pub(super) fn values_to_simulate(files: &Files, scenario: &impl Simulated) -> Vec<Value> {
+    // Only `min.insync.replicas` depends on the profile. `unused_settings` reports a profile that has another value.
+    let Some(cluster) = scenario.clusters().into_iter().next() else {
+        return Vec::new();
+    };
+    let resolver = Resolver::new(&files.nodes, &cluster.profile);
+
+    let mut values = Vec::new();
+    for name in files.nodes.simulated_names() {
+        let InForce {
+            value, conflict, ..
+        } = resolver.resolve(name);
+        // If all readers lack a setting, it may be set elsewhere. So the scenario's value stays.
+        let has_disagreement = matches!(conflict, Some(Conflict::Disagreement(_)));
+        values.extend(value.filter(|value| value.source != Source::Absent || has_disagreement));
+    }
+
+    if scenario.is_from_library() {
+        for written in scenario.written_values() {
+            let file = file_lacking(files, &resolver, &written);
+            values.extend(file.map(|file| Value::absent(&written.key, &file)));
+        }
+    }
+    values
+}
+
+/// Returns a file of the readers of a written value, if their files leave its setting at Kafka's default.
+fn file_lacking(files: &Files, resolver: &Resolver<'_>, written: &WrittenValue) -> Option<String> {
+    let name = match &written.holder {
+        Holder::Clients(name) => return files.clients.file_lacking(name).map(str::to_owned),
+        Holder::Nodes => written.name.as_str(),
+        Holder::DefaultOfNodes(name) => name,
+    };
+    let value = resolver.resolve(name).value?;
+    value.text.is_empty().then_some(value.place)
+}
+
+/// Returns the settings of the files that could change the result and are not simulated, and then the differences.
+///
+/// `simulated` are the [`values_to_simulate`]. `cells` has the scenario for each value of each varied key.
+pub(super) fn unused_settings(
+    files: &Files,
+    simulated: &[&Value],
+    cells: &[impl Simulated],
+) -> Vec<UnusedSetting> {
+    let Some(first) = cells.first() else {
+        return Vec::new();
+    };
+    let clusters = cells.iter().flat_map(Simulated::clusters).collect_vec();
+    let profiles = clusters
+        .iter()
+        .map(|cluster| cluster.profile.clone())
+        .collect_vec();
+
+    let mut unused = files.account.unused.clone();
+    // The files need not say where the voters are if the scenario does.
+    unused.retain(|setting| setting.reason != UNPLACED || first.values().voters.is_empty());
+    for (setting, layers) in &files.account.misplaced {
+        if cells.iter().any(|cell| !cell.has_values(layers.clone())) {
+            unused.push(setting.clone());
+        }
+    }
+    for setting in &files.account.versioned {
+        unused.extend(
+            clusters
+                .iter()
+                .find_map(|cluster| setting.unused_in(cluster)),
+        );
+    }
+
+    // A sweep may vary the cluster. A fact of the files is in use if one cell has it.
+    let is_simulated = |has_zookeeper| {
+        profiles
+            .iter()
+            .any(|profile| profile.controller.has_zookeeper() == has_zookeeper)
+    };
+    let controllers = files.cluster.other_controllers(&profiles);
+    unused.extend(
+        controllers
+            .filter(|(has_zookeeper, _)| !is_simulated(*has_zookeeper))
+            .map(|(_, setting)| setting),
+    );
+    unused.extend(files.cluster.other_versions(&profiles));
+    unused.extend(files.cluster.other_elr(&profiles));
+    unused.extend(in_all(&clusters, |cluster| {
+        files.cluster.other_racks(&cluster.brokers)
+    }));
+
+    unused.extend(missing_role(&files.nodes));
+    let differences = cells
+        .iter()
+        .flat_map(|cell| differences(files, simulated, cell));
+    let factor = simulated
+        .iter()
+        .find(|value| value.name == FACTOR && !value.is_default);
+    let other_factor =
+        factor.and_then(|factor| in_all(&clusters, |cluster| other_factor(factor, cluster)));
+    unused.extend(
+        differences
+            .chain(other_factor)
+            .unique_by(|setting| setting.name.clone()),
+    );
+    unused
+}
+
+/// Returns the first report if each cluster has one.
+fn in_all(
+    clusters: &[ClusterSpec],
+    report: impl Fn(&ClusterSpec) -> Option<UnusedSetting>,
+) -> Option<UnusedSetting> {
+    let reports: Option<Vec<_>> = clusters.iter().map(report).collect();
+    reports?.into_iter().next()
+}
+
+/// Reports a `default.replication.factor` that one of the topics does not have. It changes no topic.
+fn other_factor(factor: &Value, cluster: &ClusterSpec) -> Option<UnusedSetting> {
+    let mut partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
+    let differs = partitions.any(|partition| partition.replicas.len().to_string() != factor.text);
+    let reason = "a topic of the scenario has another number of replicas";
+    differs.then(|| UnusedSetting::new(FACTOR, &factor.place, reason))
+}
+
+/// Reports files that describe only brokers, or only controllers.
+fn missing_role(nodes: &Nodes) -> Option<UnusedSetting> {
+    let described = nodes.list.iter().filter(|node| node.file.is_some());
+    let roles = described
+        .clone()
+        .map(|node| node.roles)
+        .all_equal_value()
+        .ok()?;
+    let [brokers, controllers] = ROLE_NAMES;
+    let (missing, reason) = if !roles.has_controller() {
+        (
+            controllers,
+            "they decide on sessions and elections, and with the ELR on min.insync.replicas",
+        )
+    } else if !roles.has_broker() {
+        (
+            brokers,
+            "they decide on the ISR, on fetches and on the size of records",
+        )
+    } else {
+        return None;
+    };
+
+    let file = described.filter_map(|node| node.file.as_deref()).next()?;
+    let statement = format!("the settings of the {missing} are unknown");
+    let reason = format!("no file has their role in process.roles, but {reason}");
+    let remedy = format!("--properties with the file or the log of one of the {missing}");
+    Some(UnusedSetting::new(missing, file, &reason).differing(statement, remedy))
+}
+
+/// Returns the differences of single settings in one cell, the most telling first.
+fn differences<S: Simulated>(files: &Files, simulated: &[&Value], cell: &S) -> Vec<UnusedSetting> {
+    // The default of a topic or a group says nothing about its own value.
+    let mut written = cell.written_values();
+    written.retain(|value| {
+        !cell.is_from_library() && !matches!(value.holder, Holder::DefaultOfNodes(_))
+    });
+
+    let mut found = Vec::new();
+    for ClusterSpec { profile, .. } in cell.clusters() {
+        let resolver = Resolver::new(&files.nodes, &profile);
+        let matters = |name: &str| !S::ignores(&profile, name) && !cell.is_overridden(name);
+
+        for name in files.nodes.simulated_names().filter(|name| matters(name)) {
+            let in_force = resolver.resolve(name);
+            let applied = simulated.iter().find(|value| value.name == name);
+            let conflict = conflict(&resolver, &in_force, cell);
+            found.extend(conflict.or_else(|| {
+                other_than_simulated(&resolver, &in_force, applied.copied(), &profile)
+            }));
+        }
+
+        for value in &written {
+            let is_for_nodes = matches!(value.holder, Holder::Nodes);
+            if let Some(file) = file_lacking(files, &resolver, value)
+                && !(is_for_nodes && S::ignores(&profile, &value.name))
+                && !cell.has_values(vec![property_layer(&value.key, "", &file)])
+            {
+                found.push(only_in_scenario(&resolver, value, &file));
+            }
+        }
+    }
+    found
+}
+
+/// Reports the conflict of a setting, unless it has none that matters.
+fn conflict(
+    resolver: &Resolver<'_>,
+    in_force: &InForce<'_>,
+    cell: &impl Simulated,
+) -> Option<UnusedSetting> {
+    match in_force.conflict.as_ref()? {
+        Conflict::Disagreement(readers) => Some(disagreement(resolver, in_force.readers, readers)),
+        Conflict::NotInForce(given) => {
+            // If the value in force is unknown, the scenario's stands for it.
+            let layers = layers_for(&given.name, &given.text, &given.place, cell.values());
+            let is_simulated = in_force.value.is_none() && cell.has_values(layers);
+            (!is_simulated).then(|| not_in_force(resolver, in_force, given))
+        }
+    }
+}
+
+fn disagreement(
+    resolver: &Resolver<'_>,
+    readers: Readers,
+    values: &[(&Node, Value); 2],
+) -> UnusedSetting {
+    let [(first_node, first), (other_node, other)] = values;
+    let name = &first.name;
+    let nodes = plural(readers);
+    let reason = format!(
+        "{} has {}. But {} has {}. isrlab uses the first value",
+        first_node.label(),
+        describe(resolver, first),
+        other_node.label(),
+        describe(resolver, other),
+    );
+
+    let mut remedy = format!("the same value on all {nodes}");
+    if resolver.is_stored(name) {
+        let highest = [first, other]
+            .map(|value| resolver.text(value).parse::<i64>().unwrap_or(0))
+            .into_iter()
+            .max();
+        remedy += &format!(
+            ", and {}",
+            store_command(&highest.unwrap_or_default().to_string())
+        );
+    }
+
+    let place = if other.is_default {
+        &first.place
+    } else {
+        &other.place
+    };
+    UnusedSetting::new(name, place, &reason)
+        .differing(format!("the {nodes} disagree on {name}"), remedy)
+}
+
+fn not_in_force(resolver: &Resolver<'_>, in_force: &InForce<'_>, given: &Value) -> UnusedSetting {
+    let Value {
+        name, text, place, ..
+    } = given;
+    let nodes = plural(in_force.readers);
+    let actual = in_force
+        .value
+        .as_ref()
+        .map(|value| (value.source, describe(resolver, value)));
+
+    let (reason, remedy) = match actual {
+        _ if in_force.readers == Readers::NoFile => (
+            "Kafka ignores this setting in a file, and takes it only from a command such as kafka-configs".to_owned(),
+            format!("--set {name}={text} if you have given that value to the running cluster"),
+        ),
+        Some((_, actual)) if resolver.is_stored(name) && resolver.min_isr == MinIsr::Assumed => (
+            format!("with the ELR, Kafka stores the value of the {nodes} for the whole cluster. They have {actual}"),
+            format!("{}, and the same line in the files of the {nodes}", store_command(text)),
+        ),
+        Some((_, actual)) if resolver.is_stored(name) => (
+            format!("with the ELR, Kafka stores one value for the whole cluster, and that is {actual}"),
+            store_command(text),
+        ),
+        Some((source, actual)) if source.is_dynamic() => (
+            format!("the {nodes} have the dynamic value {actual}"),
+            format!("kafka-configs with --alter --delete-config {name}"),
+        ),
+        Some((Source::Logged | Source::Described, actual)) if in_force.readers != Readers::Controllers => (
+            format!("the {nodes} run with {actual}"),
+            "a restart with this file and without a dynamic value, and then the new output".to_owned(),
+        ),
+        Some((_, actual)) => (
+            format!("only the {nodes} read it, and they have {actual}"),
+            format!("{name}={text} on the {nodes}"),
+        ),
+        None => (
+            format!("only the {nodes} read it, and their files are missing"),
+            format!("--set {name}={text} if the {nodes} have that value"),
+        ),
+    };
+    UnusedSetting::new(name, place, &reason)
+        .differing(format!("{name}={text} is not in force"), remedy)
+}
+
+/// Reports a setting whose value under `profile` is not the `applied` one, because the ELR is simulated only in part.
+fn other_than_simulated(
+    resolver: &Resolver<'_>,
+    in_force: &InForce<'_>,
+    applied: Option<&Value>,
+    profile: &Profile,
+) -> Option<UnusedSetting> {
+    let value = in_force.value.as_ref()?;
+    let name = &value.name;
+    let absent = Value::absent(name, "");
+    if value.text == applied.unwrap_or(&absent).text
+        || resolver.text(value) == resolver.text(applied.unwrap_or(&absent))
+    {
+        return None;
+    }
+
+    let elr = if profile.has_elr() { "with" } else { "without" };
+    let reason = format!(
+        "under {} {elr} the ELR, the cluster has {}, but all runs of a command get the same value",
+        profile.name(),
+        describe(resolver, value)
+    );
+    let remedy = "one command with the ELR, and one without it".to_owned();
+    Some(
+        UnusedSetting::new(name, &value.place, &reason)
+            .differing(format!("{name} depends on the ELR"), remedy),
+    )
+}
+
+fn only_in_scenario(resolver: &Resolver<'_>, written: &WrittenValue, file: &str) -> UnusedSetting {
+    let WrittenValue {
+        name, text, place, ..
+    } = written;
+    let absent = Value::absent(name, file);
+    let default = match written.holder {
+        Holder::Nodes => describe(resolver, &absent),
+        _ => format!("Kafka's default, because {file} lacks the setting"),
+    };
+    let reason = format!("isrlab simulates {text}, but the real value is {default}");
+
+    let mut remedy = format!("{name}={text} in {file}");
+    if resolver.is_stored(name) {
+        remedy += &format!(", and {}", store_command(text));
+    }
+    UnusedSetting::new(name, place, &reason)
+        .differing(format!("only the scenario has {name}={text}"), remedy)
+}
+
+/// Describes a value and its origin, as in `2 (server.properties:4)`.
+fn describe(resolver: &Resolver<'_>, value: &Value) -> String {
+    let Value { source, place, .. } = value;
+    match (source, resolver.text(value)) {
+        (Source::Absent, _) if place.is_empty() => "no dynamic value".to_owned(),
+        (Source::Absent, "") => format!("Kafka's default, because {place} lacks the setting"),
+        (Source::Absent, text) => {
+            format!("Kafka's default of {text}, because {place} lacks the setting")
+        }
+        (_, "") => format!("no value ({place})"),
+        (_, text) => format!("{text} ({place})"),
+    }
+}
+
+fn plural(readers: Readers) -> &'static str {
+    match readers {
+        Readers::Brokers | Readers::NoFile => "brokers",
+        Readers::Controllers => "controllers",
+        Readers::Both => "nodes",
+    }
+}
+
+/// Returns the advice that changes the stored `min.insync.replicas`. An edit of a file does nothing to a running cluster.
+fn store_command(value: &str) -> String {
+    format!("`{KAFKA_CONFIGS} --alter --add-config {MIN_ISR}={value}` on a running cluster")
+}
+
+/// Returns a sentence if the ELR is simulated, and no file proves the `min.insync.replicas` that Kafka has stored.
+pub(super) fn unproven_min_isr(nodes: &Nodes, cell: &impl Simulated) -> Option<String> {
+    if (nodes.list.is_empty() && nodes.defaults_file.is_none()) || cell.is_overridden(MIN_ISR) {
+        return None;
+    }
+
+    cell.clusters().iter().find_map(|cluster| match Resolver::new(nodes, &cluster.profile).min_isr {
+        MinIsr::OfLeaders | MinIsr::Stored => None,
+        MinIsr::Assumed => Some(format!(
+            "With the ELR, Kafka stores {MIN_ISR} once, so no file proves it. \
+            To check it, also pass the output of `{KAFKA_CONFIGS} --describe`."
+        )),
+        MinIsr::NotStored(place) => Some(format!(
+            "The ELR is simulated, but your cluster may lack it: {place} shows no {MIN_ISR} that is stored \
+            for all brokers. `kafka-features --bootstrap-server HOST describe` shows the feature."
+        )),
+    })
+}

@@ -1,0 +1,415 @@
+//! Finds the blocks of settings in a log.
+//!
+//! A *block* has a heading such as `KafkaConfig values:`, and then a line for each setting. In Kafka's default layout,
+//! a *closing line* with the name of the logger follows. A log collector may put a *prefix* before each line.
+
+use std::collections::BTreeMap;
+
+use isrlab_protocol::profile::KafkaVersion;
+use itertools::Itertools;
+
+use super::{Dump, LoggedElr, Refusal, Section, is_name};
+use crate::import::java::{Entry, Source};
+use crate::kafka::{BROKER, ELR, is_setting, split_client};
+
+/// The classes that log the settings of an owner. Other classes log blocks too, such as `AdminClientConfig`.
+const LOGGING_CLASSES: [(&str, &str); 3] = [
+    ("KafkaConfig", BROKER),
+    ("ProducerConfig", "producer"),
+    ("ConsumerConfig", "consumer"),
+];
+
+/// The text between the name of the class and its settings.
+const BLOCK_MARK: &str = "Config values:";
+
+/// rsyslog replaces a tab by this text.
+const SYSLOG_TAB: &str = "#011";
+
+/// The most blocks whose lines can be mixed. It bounds the time for each line.
+const OPEN_BLOCKS_MAX: usize = 32;
+
+/// The settings that tell the nodes or clients of one log apart.
+const ID_NAMES: [&str; 3] = ["node.id", "broker.id", "client.id"];
+
+/// The first `metadata.version` that enables the ELR (`EligibleLeaderReplicasVersion` in Kafka 4.3).
+const ELR_BY_DEFAULT: KafkaVersion = KafkaVersion::new(4, 1);
+
+/// A line such as `kafka-1 | \tacks = -1`.
+struct LoggedSetting<'a> {
+    /// The text before the name: the prefix of a log collector, and Kafka's tab.
+    prefix: &'a str,
+    name: &'a str,
+    value: &'a str,
+}
+
+impl<'a> LoggedSetting<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        // An editor may have removed the space before an empty value.
+        let (start, value) = match line.split_once(" = ") {
+            Some(parts) => parts,
+            None => (line.trim_end().strip_suffix(" =")?, ""),
+        };
+        let last_word = start.rsplit([' ', '\t']).next()?;
+        let name = last_word.trim_start_matches(SYSLOG_TAB);
+        is_name(name).then(|| LoggedSetting {
+            prefix: &start[..start.len() - name.len()],
+            name,
+            value: value.trim(),
+        })
+    }
+
+    /// Whether the name is indented. A paste may have turned Kafka's tab into spaces.
+    fn is_indented(&self) -> bool {
+        ["\t", "  ", SYSLOG_TAB]
+            .iter()
+            .any(|indent| self.prefix.ends_with(indent))
+    }
+}
+
+/// The lines of one block, of any class.
+#[derive(Default)]
+struct Block<'a> {
+    heading: &'a str,
+    /// The number of the heading's line.
+    line: usize,
+    /// Each setting with the number of its line.
+    settings: BTreeMap<&'a str, (&'a str, usize)>,
+    /// The prefix of the first setting.
+    prefix: Option<&'a str>,
+    /// The number of the first line that gives a setting a second value.
+    conflict: Option<usize>,
+    /// Whether a closing line follows the last setting.
+    is_closed: bool,
+    /// Whether another message follows the last setting.
+    is_followed: bool,
+}
+
+impl<'a> Block<'a> {
+    /// Whether a line that looks like a setting belongs to the block. Another program's line can look like that too.
+    fn takes(&self, setting: &LoggedSetting<'_>) -> bool {
+        // Some collectors remove Kafka's tab.
+        let has_own_prefix = match self.prefix {
+            Some(prefix) => !self.is_closed && is_same_prefix(prefix, setting.prefix),
+            None => !self.is_followed,
+        };
+        setting.is_indented() || has_own_prefix
+    }
+
+    fn add_setting(&mut self, setting: &LoggedSetting<'a>, line: usize) {
+        let earlier = self.settings.insert(setting.name, (setting.value, line));
+        if earlier.is_some_and(|(value, _)| value != setting.value) && is_setting(setting.name) {
+            self.conflict.get_or_insert(line);
+        }
+        self.prefix.get_or_insert(setting.prefix);
+        self.is_closed = false;
+        self.is_followed = false;
+    }
+
+    /// Notes a line that is no setting.
+    fn add_other(&mut self, line: &str) {
+        let logger = line.trim_end().strip_suffix(')');
+        let before_logger = logger.and_then(|text| text.rsplit_once('('));
+        self.is_closed |= before_logger
+            .zip(self.prefix)
+            .is_some_and(|((start, _), prefix)| is_same_prefix(start, prefix));
+
+        // The end of a file can leave a part of a setting, and grep prints `--` after a match.
+        let is_fragment = line.contains('\t') || is_name(line.trim());
+        let is_one_line = self.settings.values().any(|&(_, line)| line == self.line);
+        self.is_followed |= !is_fragment && !is_one_line;
+    }
+
+    fn value(&self, name: &str) -> Option<&'a str> {
+        let &(value, _) = self.settings.get(name)?;
+        Some(value)
+    }
+
+    /// Whether the block goes on to the last setting that isrlab needs from its `owner`. Kafka sorts the names.
+    fn reaches_last_setting(&self, owner: &str) -> bool {
+        // Kafka 4.0 removed both ZooKeeper and the version of the protocol.
+        let has_roles = self
+            .value("process.roles")
+            .is_some_and(|roles| roles != "[]");
+        let has_zookeeper = !has_roles && self.value("inter.broker.protocol.version").is_some();
+        let needed = match owner {
+            BROKER if has_zookeeper => "zookeeper.session.timeout.ms",
+            BROKER => "unclean.leader.election.enable",
+            "producer" => "transactional.id",
+            _ => "socket.connection.setup.timeout.ms",
+        };
+        self.settings.keys().next_back() >= Some(&needed)
+    }
+
+    fn section(&self, dump: Dump) -> Section {
+        let mut section = Section::of_dump(dump);
+        let in_order = self.settings.iter().sorted_by_key(|(_, (_, line))| line);
+        for (name, &(value, line)) in in_order {
+            add_logged(&mut section, name, value, line);
+        }
+        section
+    }
+}
+
+/// Whether two prefixes differ only in their times and in spaces.
+fn is_same_prefix(first: &str, second: &str) -> bool {
+    let is_fixed = |c: &char| !c.is_ascii_digit() && !c.is_whitespace();
+    let [first, second] = [first, second].map(|prefix| prefix.trim_end_matches(SYSLOG_TAB));
+    first
+        .chars()
+        .filter(is_fixed)
+        .eq(second.chars().filter(is_fixed))
+}
+
+/// The blocks of a log, and the latest facts in its other lines.
+#[derive(Default)]
+pub(super) struct Log<'a> {
+    blocks: Vec<Block<'a>>,
+    release: Option<(String, usize)>,
+    feature_level: Option<(LoggedElr, usize)>,
+    metadata_version: Option<(KafkaVersion, usize)>,
+}
+
+impl<'a> Log<'a> {
+    pub(super) fn parse(text: &'a str) -> Self {
+        let mut log = Log::default();
+        for (number, line) in numbered_lines(text) {
+            // A properties file can quote a heading in a comment.
+            if line.trim().is_empty() || line.trim_start().starts_with(['#', '!']) {
+                continue;
+            }
+
+            if line.contains(BLOCK_MARK) {
+                log.blocks.push(Block {
+                    heading: line,
+                    line: number,
+                    ..Block::default()
+                });
+                continue;
+            }
+
+            if let Some(block) = log.block_of(line) {
+                match LoggedSetting::parse(line).filter(|setting| block.takes(setting)) {
+                    Some(setting) => block.add_setting(&setting, number),
+                    None => block.add_other(line),
+                }
+            }
+            log.add_facts(line, number);
+        }
+        log
+    }
+
+    /// Returns the latest block of the process that wrote a line.
+    ///
+    /// A collector can mix the lines of several processes. Its prefix then says whose line this is.
+    fn block_of(&mut self, line: &str) -> Option<&mut Block<'a>> {
+        let common_length = |block: &&mut Block<'_>| {
+            let pairs = block.heading.bytes().zip(line.bytes());
+            pairs.take_while(|(first, second)| first == second).count()
+        };
+        let recent = self.blocks.len().saturating_sub(OPEN_BLOCKS_MAX);
+        // Of equal elements, this returns the last.
+        self.blocks[recent..].iter_mut().max_by_key(common_length)
+    }
+
+    fn add_facts(&mut self, line: &str, number: usize) {
+        if let Some(release) = logged_release(line) {
+            self.release = Some((release, number));
+        } else if let Some(level) = logged_feature_level(line) {
+            self.feature_level = Some((level, number));
+        } else if let Some(version) = logged_metadata_version(line) {
+            self.metadata_version = Some((version, number));
+        }
+    }
+
+    /// Whether any block has this value for a setting.
+    pub(super) fn has_value(&self, name: &str, value: &str) -> bool {
+        let mut values = self.blocks.iter().filter_map(|block| block.value(name));
+        values.any(|logged| logged.eq_ignore_ascii_case(value))
+    }
+
+    /// Returns the latest block of each node, or else the latest block of each client.
+    ///
+    /// # Errors
+    /// If one of those blocks is cut off, or has the lines of another block.
+    pub(super) fn latest_sections(&self) -> Result<Vec<Section>, Refusal> {
+        let with_owner = |block: &'_ Block<'a>| logging_owner(block.heading);
+        let mut blocks = Vec::new();
+        for block in &self.blocks {
+            blocks.extend(with_owner(block).map(|owner| (owner, block)));
+        }
+        let block_count = blocks.len();
+
+        // The clients in a broker's log are those of its plugins, such as a reporter of metrics.
+        if blocks.iter().any(|&(owner, _)| owner == BROKER) {
+            blocks.retain(|&(owner, _)| owner == BROKER);
+        }
+        let omits_clients = blocks.len() < block_count;
+
+        // A node logs its settings again after each dynamic change.
+        let latest = blocks
+            .into_iter()
+            .rev()
+            .unique_by(|&(owner, block)| (owner, ID_NAMES.map(|name| block.value(name))));
+
+        let old_metadata = self
+            .metadata_version
+            .filter(|&(version, _)| version < ELR_BY_DEFAULT);
+        let implied_elr = old_metadata.map(|(_, line)| (LoggedElr::OffByDefault, line));
+
+        let mut sections = Vec::new();
+        for (owner, block) in latest {
+            self.check_whole(owner, block)?;
+            sections.push(block.section(Dump {
+                owner: Some(owner),
+                release: self.release.clone(),
+                elr: self.feature_level.or(implied_elr),
+                omits_clients,
+                ..Dump::default()
+            }));
+        }
+        sections.reverse();
+        Ok(sections)
+    }
+
+    /// Fails if a block may lack a setting that isrlab needs, or has a setting of another block.
+    fn check_whole(&self, owner: &str, block: &Block<'a>) -> Result<(), Refusal> {
+        if let Some(line) = block.conflict {
+            return Err(Refusal::Interleaved(line));
+        }
+
+        // A later block could have taken the remaining settings.
+        let is_last = self
+            .blocks
+            .last()
+            .is_some_and(|last| std::ptr::eq(last, block));
+        let has_ended = block.is_closed || (block.is_followed && is_last);
+        if has_ended || block.reaches_last_setting(owner) {
+            Ok(())
+        } else {
+            Err(Refusal::CutOff(block.line))
+        }
+    }
+}
+
+/// Adds a setting that Kafka has logged. `null` means that it is not set.
+fn add_logged(section: &mut Section, name: &str, value: &str, line: usize) {
+    let entry = |value: &str| Entry::new(name, value, line, Source::Logged);
+    match value {
+        "null" => section.dump.get_or_insert_default().unset.push(entry("")),
+        "[hidden]" => section.add_hidden(entry("")),
+        _ => {
+            let list = value
+                .strip_prefix('[')
+                .and_then(|rest| rest.strip_suffix(']'));
+            let plain = match list {
+                Some(elements) => elements.split(", ").join(","),
+                None => value.trim_start_matches("class ").to_owned(),
+            };
+            section.entries.push(entry(&plain));
+        }
+    }
+}
+
+/// Returns the lines of a log with their numbers. JSON, syslog and some pastes have a whole block in one line, which
+/// is split.
+fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    const ENDS: [&str; 4] = ["\\n", "#012", " (org.apache.kafka.", " (kafka."];
+
+    (1..).zip(text.lines()).flat_map(|(number, line)| {
+        let (_, block) = line.split_once(BLOCK_MARK).unwrap_or_default();
+        let separators = ["\\n\\t", "#012#011", "\t"];
+        let separator = separators.into_iter().find(|mark| block.contains(mark));
+
+        // The last setting is followed by the name of the logger, or by the other fields of a JSON record.
+        let parts = line.split(separator.unwrap_or("\n")).map(move |part| {
+            let end = ENDS.iter().filter_map(|end| part.find(end)).min();
+            &part[..end.filter(|_| separator.is_some()).unwrap_or(part.len())]
+        });
+
+        // A collector may have cut the line off. Otherwise it has that end, which becomes a closing line.
+        let last_part = separator.and_then(|separator| line.rsplit(separator).next());
+        let is_whole = last_part
+            .is_some_and(|part| part.ends_with('}') || ENDS.iter().any(|end| part.contains(end)));
+        let closing = is_whole.then_some(" (Config)");
+        parts.chain(closing).map(move |part| (number, part))
+    })
+}
+
+/// Returns the owner of the block that starts in this line; `None` if isrlab simulates no such owner.
+fn logging_owner(heading: &str) -> Option<&'static str> {
+    let (start, _) = heading.split_once(BLOCK_MARK)?;
+    let class_start = start.rsplit(|c: char| !c.is_ascii_alphanumeric()).next()?;
+    let class = format!("{class_start}Config");
+    let (_, owner) = LOGGING_CLASSES.iter().find(|(name, _)| *name == class)?;
+    Some(owner)
+}
+
+/// Parses `Kafka version: 3.9.1`. Before Kafka 2.2, a space precedes the colon.
+fn logged_release(line: &str) -> Option<String> {
+    let (_, rest) = line.split_once("Kafka version")?;
+    let text = rest
+        .trim_start_matches([' ', ':'])
+        .split([' ', '"'])
+        .next()?;
+    Some(text.to_owned())
+}
+
+/// Parses the feature level of the ELR, as a controller logs it (`FeaturesPublisher`, `FeatureControlManager`).
+fn logged_feature_level(line: &str) -> Option<LoggedElr> {
+    let is_enabled = if let Some((_, features)) = line.split_once("Loaded new metadata ") {
+        // The list omits a feature with the level 0.
+        let (_, levels) = features.split_once("finalizedFeatures={")?;
+        levels.contains(&format!("{ELR}=1"))
+    } else {
+        let (_, change) = line.split_once("Replayed a FeatureLevelRecord ")?;
+        let (_, level) = change.split_once(ELR)?;
+        level.starts_with(" to 1")
+    };
+    Some(if is_enabled {
+        LoggedElr::Enabled
+    } else {
+        LoggedElr::Disabled
+    })
+}
+
+/// Parses the `metadata.version` that a broker logs when it starts: `3.9-IV0`, or `Optional[4.0-IV3]` from Kafka 4.0 on.
+fn logged_metadata_version(line: &str) -> Option<KafkaVersion> {
+    let (_, rest) = line.split_once("Publishing initial metadata")?;
+    let (_, version) = rest.split_once("with metadata.version ")?;
+    let (numbers, _) = version.trim_start_matches("Optional[").split_once("-IV")?;
+    KafkaVersion::parse(numbers)
+}
+
+/// Reads a logged block without its heading; `None` if the text can also be an ordinary properties file.
+pub(super) fn pasted_values(text: &str) -> Option<Section> {
+    let is_logger = |line: &str| line.trim().starts_with('(');
+    let lines = (1..).zip(text.lines());
+    let lines = lines.filter(|(_, line)| !line.trim().is_empty() && !is_logger(line));
+
+    let parse = |(number, line)| Some((number, LoggedSetting::parse(line)?));
+    let settings: Vec<_> = lines.map(parse).collect::<Option<_>>()?;
+
+    // Kafka sorts the names, and gives them no prefix. It indents each, but a paste may have lost that.
+    let names = settings.iter().map(|(_, setting)| setting.name);
+    let has_prefix = |name: &str| split_client(name).is_some() && !is_setting(name);
+    let is_written_by_hand = !names.clone().is_sorted() || names.clone().any(has_prefix);
+    let has_dumped_value = settings
+        .iter()
+        .any(|(_, setting)| setting.value == "null" || setting.value.starts_with('['));
+    let has_tabs = settings.iter().all(|(_, setting)| setting.prefix == "\t");
+    let has_other_text = settings
+        .iter()
+        .any(|(_, setting)| !setting.prefix.trim().is_empty());
+    if settings.is_empty()
+        || has_other_text
+        || !(has_dumped_value || (has_tabs && !is_written_by_hand))
+    {
+        return None;
+    }
+
+    let mut section = Section::of_dump(Dump::default());
+    for (number, setting) in settings {
+        add_logged(&mut section, setting.name, setting.value, number);
+    }
+    Some(section)
+}

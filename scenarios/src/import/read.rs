@@ -1,0 +1,462 @@
+//! The first step: reads the files into [`Nodes`] and [`Clients`].
+//!
+//! The methods that add settings return how many they have used, which means kept for the simulation or compared with
+//! it. That count only serves to reject a file that contributes nothing.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::ClientProfile;
+
+use super::account::{Account, spelling_help};
+use super::clients::{Clients, DEFAULT_RANK};
+use super::cluster::StatedCluster;
+use super::dump::{Dump, DumpKind, Section};
+use super::format::{KindCheck, read_sections, topic_error};
+use super::java::{Entry, Source};
+use super::mirror::{self, Reader};
+use super::names::{
+    ambiguous_entries, file_owners, is_known, is_known_entry, is_node_setting, is_settings_key,
+    is_topic_file, owners_and_name, setting_name, table_names,
+};
+use super::nodes::{NodeFile, Nodes};
+use super::quorum::Controllers;
+use super::value::{Value, layers_for};
+use super::versioned::Owner;
+use super::{defaults, librdkafka};
+use crate::diagnostic::LoadError;
+use crate::file::{ClientLibrary, ScenarioFile};
+use crate::kafka::{
+    BROKER, CLIENTS, FACTOR, MIN_ISR, fixed_default, is_not_simulated, is_setting_of,
+};
+use crate::schema::SchemaNode;
+use crate::unused::UnusedSetting;
+
+/// A file with any of these settings belongs to a broker, even if it also has settings of Connect or librdkafka.
+const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.roles"];
+
+// The reasons why a setting is unused.
+const HIDDEN: &str = "Kafka has hidden its value";
+pub(super) const AMBIGUOUS: &str = "the file fits both a broker and a client, and only the brokers got it; \
+    add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
+
+/// The content of all files.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Files {
+    pub nodes: Nodes,
+    pub clients: Clients,
+    pub cluster: StatedCluster,
+    pub controllers: Controllers,
+    pub account: Account,
+}
+
+/// Reads the files at `paths` for `scenario`, which will run under `profiles`.
+///
+/// # Errors
+/// If a file cannot be read, is damaged, has a topic's settings or an invalid value, or has no setting that `scenario`
+/// uses. Also if two files of one node disagree.
+pub(super) fn read(
+    paths: &[PathBuf],
+    check_kind: KindCheck,
+    scenario: &ScenarioFile,
+    profiles: &[Profile],
+) -> Result<Files, LoadError> {
+    let mut reader = FileReader {
+        scenario,
+        profiles,
+        node_files: Vec::new(),
+        clients: Clients::default(),
+        cluster: StatedCluster::default(),
+        controllers: Controllers::default(),
+        account: Account::default(),
+    };
+    for path in paths {
+        let sections = read_sections(path, check_kind)?;
+        reader.add_file(sections, &path.display().to_string())?;
+    }
+
+    Ok(Files {
+        nodes: Nodes::assemble(reader.node_files)?,
+        clients: reader.clients,
+        cluster: reader.cluster,
+        controllers: reader.controllers,
+        account: reader.account,
+    })
+}
+
+/// Collects [`Files`]. The nodes are known only after the last file.
+struct FileReader<'a> {
+    scenario: &'a ScenarioFile,
+    profiles: &'a [Profile],
+    node_files: Vec<NodeFile>,
+    clients: Clients,
+    cluster: StatedCluster,
+    controllers: Controllers,
+    account: Account,
+}
+
+impl FileReader<'_> {
+    fn add_file(&mut self, sections: Vec<Section>, file: &str) -> Result<(), LoadError> {
+        let earlier_unused_count = self.account.unused.len();
+        let mut used = 0;
+        let mut entries = Vec::new();
+        for mut section in sections {
+            used += match section.dump.clone() {
+                Some(dump) => self.add_dump(&mut section, &dump, file)?,
+                None => self.add_written(&mut section, file)?,
+            };
+            entries.append(&mut section.entries);
+        }
+        if used > 0 {
+            return Ok(());
+        }
+
+        let help = spelling_help(&self.account.unused[earlier_unused_count..])
+            .unwrap_or_else(|| self.help_for_unused_file(&entries).to_owned());
+        let message = "has no setting that isrlab uses";
+        Err(LoadError::in_file(file, message, Some(help)))
+    }
+
+    /// Adds the settings of a properties file.
+    fn add_written(&mut self, section: &mut Section, file: &str) -> Result<usize, LoadError> {
+        let entries = &mut section.entries;
+        let has_release = self.cluster.take_release(entries, file);
+        for entry in ambiguous_entries(entries, self.scenario) {
+            self.add_ambiguous(entry, file);
+        }
+
+        let is_broker = entries
+            .iter()
+            .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
+        let used = match Reader::of(entries, self.scenario).filter(|_| !is_broker) {
+            Some(reader) => {
+                let (clients, account) = (&mut self.clients, &mut self.account);
+                mirror::add_connect(clients, account, reader, entries, file, self.scenario)?
+            }
+            None if is_topic_file(entries) => return Err(topic_error(file)),
+            None => {
+                self.translate_names(entries, is_broker, file);
+                let owners = file_owners(entries);
+                self.add_entries(section, &owners, file)?
+            }
+        };
+        Ok(used + usize::from(has_release))
+    }
+
+    /// Reports a setting that the brokers get, although the user may have meant it for the clients.
+    fn add_ambiguous(&mut self, entry: &Entry, file: &str) {
+        let Entry { name, value, .. } = entry;
+        let place = entry.place(file);
+        let clients = CLIENTS
+            .iter()
+            .filter(|client| SchemaNode::section(client).key(name).is_some());
+        let layers = clients.flat_map(|client| {
+            layers_for(&format!("{client}.{name}"), value, &place, self.scenario)
+        });
+
+        let unused = UnusedSetting::new(name, &place, AMBIGUOUS);
+        self.account.misplaced.push((unused, layers.collect()));
+        self.account
+            .warnings
+            .push(format!("{place}: {name}: {AMBIGUOUS}"));
+    }
+
+    /// Adds the settings that Kafka has printed for one node or client.
+    fn add_dump(
+        &mut self,
+        section: &mut Section,
+        dump: &Dump,
+        file: &str,
+    ) -> Result<usize, LoadError> {
+        if is_topic_file(&section.entries) {
+            return Err(topic_error(file));
+        }
+
+        // Without a heading such as `ProducerConfig values:`, the user may have written these lines by hand. So check
+        // their names for typos, as in a properties file.
+        let Some(owner) = dump.owner else {
+            let owners = file_owners(&section.entries);
+            defaults::mark_defaults(section, owners[0], self.profiles);
+            defaults::correct_overruled_defaults(section);
+            self.add_release(section, owners[0], file);
+            return self.add_entries(section, &owners, file);
+        };
+
+        // Kafka prints only settings that it knows. So an unknown name comes from a vendor's build, and is not a typo.
+        let has_owner = owner == BROKER || !table_names(self.scenario, owner).is_empty();
+        let is_read = |name: &str| {
+            has_owner && (is_setting_of(owner, name) || (owner == BROKER && is_settings_key(name)))
+        };
+        for entry in section
+            .entries
+            .extract_if(.., |entry| !is_read(&entry.name))
+        {
+            if is_known(&entry.name) {
+                self.account.not_applicable.insert(entry.name);
+            } else {
+                self.account.foreign_count += 1;
+            }
+        }
+        if !has_owner {
+            return Ok(0);
+        }
+
+        for entry in &dump.hidden {
+            let name = &entry.name;
+            let matters = !is_not_simulated(name) || fixed_default(owner, name).is_some();
+            if is_read(name) && matters {
+                self.account.note_unused(name, &entry.place(file), HIDDEN);
+            }
+        }
+
+        defaults::mark_defaults(section, owner, self.profiles);
+        defaults::correct_overruled_defaults(section);
+        self.add_release(section, owner, file);
+        if let Some((elr, line)) = dump.elr {
+            self.cluster.add_elr(elr, format!("{file}:{line}"));
+        }
+
+        if dump.omits_clients {
+            let reading = format!("{file}: the settings of clients in a broker's log are left out");
+            self.account.readings.push(reading);
+        }
+        for entry in &section.entries {
+            if entry.source == Source::DynamicForBroker && is_settings_key(&entry.name) {
+                self.account.readings.push(format!(
+                    "{}: {} is set for one broker, but the simulated brokers share their settings",
+                    entry.place(file),
+                    entry.name
+                ));
+            }
+        }
+
+        // An empty list of dynamic settings says something too.
+        let used = self.add_entries(section, &[owner], file)?;
+        Ok(used + usize::from(dump.kind != DumpKind::Logged))
+    }
+
+    /// Records the Kafka release that a dump shows. A node's release is compared with the simulated version, and a Java
+    /// client is simulated in its release.
+    fn add_release(&mut self, section: &Section, owner: &'static str, file: &str) {
+        let known = defaults::own_release(section);
+        if owner == BROKER {
+            let logged = section.dump.as_ref().and_then(|dump| dump.release.as_ref());
+            match (known, logged) {
+                (Some((release, line)), _) => self
+                    .cluster
+                    .add_version(Some(release), format!("{file}:{line}")),
+                (None, Some((_, line))) => self.cluster.add_version(None, format!("{file}:{line}")),
+                (None, None) => {}
+            }
+            return;
+        }
+
+        let producers = self.scenario.producers.iter();
+        let mut libraries = producers.map(|table| table.client_library);
+        let is_java = owner != "producer"
+            || !libraries.any(|library| library == Some(ClientLibrary::Librdkafka));
+        if let Some((release, line)) = known
+            && release.to_string().parse::<ClientProfile>().is_ok()
+            && is_java
+        {
+            let place = format!("{file}:{line}");
+            self.account
+                .readings
+                .push(format!("{place}: client {release} is simulated"));
+            self.clients.releases.insert(owner, (release, place));
+        }
+    }
+
+    /// Converts environment variables such as `KAFKA_NODE_ID`, and librdkafka's names, to the setting names of brokers
+    /// and Java clients.
+    fn translate_names(&mut self, entries: &mut [Entry], is_broker: bool, file: &str) {
+        for entry in entries.iter_mut() {
+            entry.name = setting_name(&entry.name);
+        }
+        if is_broker {
+            return;
+        }
+
+        let is_librdkafka_producer = librdkafka::translate(entries);
+        if is_librdkafka_producer {
+            self.clients.librdkafka_file = Some(file.to_owned());
+            self.account.readings.push(format!(
+                "{file}: the names are librdkafka's, so its producer is simulated"
+            ));
+        }
+    }
+
+    /// Returns the help text for the error that a file has no setting that isrlab uses.
+    fn help_for_unused_file(&self, entries: &[Entry]) -> &'static str {
+        if self
+            .account
+            .unused
+            .iter()
+            .any(|unused| unused.reason == mirror::WRONG_PREFIX)
+        {
+            return mirror::WRONG_PREFIX;
+        }
+
+        let has_known_setting = entries.iter().any(is_known_entry)
+            || !self.account.not_simulated.is_empty()
+            || !self.account.not_applicable.is_empty();
+        if has_known_setting {
+            "its settings are not simulated, or are for a kind of client that the scenario lacks; leave the file out"
+        } else {
+            "--properties reads lines such as min.insync.replicas=2 or KAFKA_MIN_INSYNC_REPLICAS=2"
+        }
+    }
+
+    /// Adds the settings of one node or application. `owners` says whose file it is: a broker's, a producer's, a
+    /// consumer's, or both clients'.
+    fn add_entries(
+        &mut self,
+        section: &Section,
+        owners: &[&str],
+        file: &str,
+    ) -> Result<usize, LoadError> {
+        // If a name appears twice, the last value wins, as in Kafka.
+        let entries = &section.entries;
+        let last: BTreeMap<_, _> = entries
+            .iter()
+            .map(|entry| (entry.name.as_str(), entry))
+            .collect();
+
+        let mut used = 0;
+        let mut node = NodeFile::new(section, file);
+        for entry in entries {
+            let is_last = std::ptr::eq(last[entry.name.as_str()], entry);
+            if !is_last {
+                continue;
+            }
+
+            if is_known(&entry.name) {
+                used += self.add_known(entry, owners, &mut node, file)?;
+            } else {
+                self.account.add_unknown(&entry.name, &entry.place(file));
+            }
+        }
+
+        for client in owners.iter().filter(|owner| CLIENTS.contains(owner)) {
+            self.clients.add_file(format!("{client}."), file);
+        }
+
+        // A file with only names such as `producer.acks` describes no node.
+        let has_node_setting = last.keys().any(|name| is_node_setting(name));
+        if owners == [BROKER] && (has_node_setting || entries.is_empty()) {
+            let describes_controllers = self.controllers.add_node(&last, file);
+            let describes_cluster = self.cluster.add_node(node.id, &last, file);
+            used += usize::from(describes_controllers || describes_cluster || node.id.is_some());
+            self.node_files.push(node);
+        } else {
+            // Kafka ignores a setting of groups or a feature level in a client's file too.
+            for value in node.values {
+                self.account.add_ignored(&value, self.scenario);
+            }
+        }
+        Ok(used)
+    }
+
+    /// Adds a known setting for each of its owners. A value for the brokers goes to `node`.
+    fn add_known(
+        &mut self,
+        entry: &Entry,
+        file_owners: &[&str],
+        node: &mut NodeFile,
+        file: &str,
+    ) -> Result<usize, LoadError> {
+        let place = entry.place(file);
+        let (owners, name) = owners_and_name(entry, file_owners, self.scenario);
+        if owners.is_empty() {
+            self.account.not_applicable.insert(entry.name.clone());
+            return Ok(self.account.add_misplaced(entry, &place, self.scenario));
+        }
+
+        let mut used = 0;
+        let mut is_simulated = false;
+        for owner in owners {
+            let is_for_nodes = owner == BROKER && is_node_setting(name);
+            if owner != BROKER {
+                self.clients.add_file(format!("{owner}."), file);
+            }
+
+            if let Some(value) = self.simulated_value(owner, name, entry, file)? {
+                self.account.simulated.insert(value.name.clone());
+                if is_for_nodes {
+                    node.values.push(value);
+                } else {
+                    self.clients.values.push((DEFAULT_RANK, value));
+                }
+                if owner != BROKER && name == entry.name && entry.source == Source::Written {
+                    self.clients.unprefixed.insert(place.clone());
+                }
+                is_simulated = true;
+                used += 1;
+            } else if is_for_nodes && fixed_default(BROKER, name).is_some() {
+                node.values.push(Value::of(entry, file));
+                used += 1;
+            } else if !entry.is_default {
+                let default = self.default_of(owner, name);
+                used += self.account.check_default(
+                    Owner::named(owner),
+                    name,
+                    &entry.value,
+                    default,
+                    &place,
+                );
+            }
+        }
+        if !is_simulated {
+            self.account.not_simulated.insert(name.to_owned());
+        }
+        Ok(used)
+    }
+
+    /// Returns the checked value of an entry, if the simulation has its setting `name` for this `owner`.
+    fn simulated_value(
+        &self,
+        owner: &str,
+        name: &str,
+        entry: &Entry,
+        file: &str,
+    ) -> Result<Option<Value>, LoadError> {
+        let section = if owner == BROKER { "settings" } else { owner };
+        let schema = match name {
+            // In Kafka this selects a follower to fetch from, which is not simulated.
+            "client.rack" => None,
+            // The Java producer lacks this setting.
+            "socket.timeout.ms" if !self.is_librdkafka() => None,
+            // This one is compared with the topics. It takes a positive number too.
+            FACTOR => SchemaNode::section(section).key(MIN_ISR),
+            _ => SchemaNode::section(section).key(name),
+        };
+        let key = format!("{section}.{name}");
+        schema
+            .map(|schema| Value::checked(&key, schema, entry, file))
+            .transpose()
+    }
+
+    /// Returns the [`fixed_default`] of a broker or client setting. A producer's default depends on whether it uses the
+    /// Java client or librdkafka.
+    fn default_of(&self, owner: &str, name: &str) -> Option<&'static str> {
+        if owner == "producer"
+            && self.is_librdkafka()
+            && let Some(default) = fixed_default("librdkafka", name)
+        {
+            return Some(default);
+        }
+        fixed_default(owner, name)
+    }
+
+    /// Whether all producers use librdkafka.
+    fn is_librdkafka(&self) -> bool {
+        self.clients.librdkafka_file.is_some()
+            || self
+                .scenario
+                .producers
+                .iter()
+                .map(|producer| producer.client_library)
+                .all(|library| library == Some(ClientLibrary::Librdkafka))
+    }
+}
