@@ -310,8 +310,7 @@ fn no_default_in_a_real_log_is_unused() {
     }
 
     // The default of `metadata.recovery.strategy` was `none` until Kafka 4.0 added the second setting.
-    let old =
-        "ProducerConfig values: \n\tmetadata.recovery.strategy = none\n\ttransactional.id = null\n";
+    let old = "ProducerConfig values: \n\tacks = -1\n\tmetadata.recovery.strategy = none\n\ttransactional.id = null\n";
     lab.write("3.9.log", old);
     lab.write(
         "4.0.log",
@@ -342,6 +341,7 @@ fn a_dynamic_value_wins_over_a_logged_one() {
         ["min.insync.replicas=3", "num.replica.fetchers=4"]
     );
 
+    // The recorded cluster has one broker, so the dynamic value says nothing about the other two.
     let (log, dynamic) = (
         "--profile kafka-4.4 --properties broker-4.4.0.log",
         "--properties configs-4.4.0.txt",
@@ -355,7 +355,7 @@ fn a_dynamic_value_wins_over_a_logged_one() {
         format!("{dynamic} {log}"),
         "--profile kafka-4.4 --properties both.txt".to_owned(),
     ] {
-        let applied = overrides(&lab, &options);
+        let applied = overrides(&lab, &format!("{options} --allow num.replica.fetchers"));
         for setting in ["min.insync.replicas=1", "num.replica.fetchers=3"] {
             assert!(applied.contains(&setting.to_owned()), "{applied:?}");
         }

@@ -145,31 +145,23 @@ impl StatedCluster {
 
     /// Reports a log that contradicts the ELR in all `simulated` profiles that can have it.
     pub(super) fn other_elr(&self, simulated: &[Profile]) -> Option<UnusedSetting> {
+        let supporting = simulated.iter().filter(|profile| profile.supports_elr());
+        let has_elr = supporting.map(Profile::has_elr).all_equal_value().ok()?;
+
         // A feature level is certain, and `metadata.version` only implies one.
         let logs = self.logged_elr.iter();
-        let (logged, place) = logs.min_by_key(|(elr, _)| *elr == LoggedElr::OffByDefault)?;
-        let is_enabled = *logged == LoggedElr::Enabled;
+        let most_certain = logs.min_set_by_key(|(elr, _)| *elr == LoggedElr::OffByDefault);
+        let (logged, place) = most_certain
+            .into_iter()
+            .find(|(elr, _)| (*elr == LoggedElr::Enabled) != has_elr)?;
 
-        let supporting = simulated.iter().filter(|profile| profile.supports_elr());
-        if supporting.map(Profile::has_elr).all_equal_value().ok()? == is_enabled {
-            return None;
-        }
-
-        let (simulated_state, state) = if is_enabled {
-            ("off", "on")
-        } else {
-            ("on", "off")
-        };
         let reason = match logged {
             LoggedElr::OffByDefault => {
                 "its metadata.version is older than 4.1, so the ELR is off unless an operator has enabled it"
             }
             _ => "the controller has logged that feature level",
         };
-        let statement =
-            format!("the ELR is {state} in the cluster, but {simulated_state} in the simulation");
-        let remedy = format!("--set {ELR}={}", u8::from(is_enabled));
-        Some(UnusedSetting::new(ELR, place, reason).differing(statement, remedy))
+        Some(elr_difference(!has_elr, place, reason))
     }
 
     /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say, or disagree.
@@ -367,6 +359,17 @@ impl StatedCluster {
             .unique_by(|broker| (broker.id.ok_or(&broker.place), &broker.rack));
         group_sizes(distinct.map(|broker| &broker.rack))
     }
+}
+
+/// Reports that the cluster has the ELR or lacks it, unlike the simulation. The file at `place` shows that.
+pub(super) fn elr_difference(is_enabled: bool, place: &str, reason: &str) -> UnusedSetting {
+    let statement = if is_enabled {
+        "the ELR is on in the cluster, but off in the simulation"
+    } else {
+        "the ELR is off in the cluster, but on in the simulation"
+    };
+    let remedy = format!("--set {ELR}={}", u8::from(is_enabled));
+    UnusedSetting::new(ELR, place, reason).differing(statement.to_owned(), remedy)
 }
 
 /// Returns how often each name occurs, the most frequent first.

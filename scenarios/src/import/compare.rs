@@ -12,6 +12,7 @@ use isrlab_protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
+use super::cluster::elr_difference;
 use super::java::Source;
 use super::nodes::{Node, Nodes};
 use super::quorum::UNPLACED;
@@ -111,10 +112,10 @@ fn file_lacking(files: &Files, resolver: &Resolver<'_>, written: &WrittenValue) 
 
 /// Returns the settings of the files that could change the result and are not simulated, and then the differences.
 ///
-/// `simulated` are the [`values_to_simulate`]. `cells` has the scenario for each value of each varied key.
+/// `applied` are the [`values_to_simulate`]. `cells` has the scenario for each value of each varied key.
 pub(super) fn unused_settings(
     files: &Files,
-    simulated: &[&Value],
+    applied: &[&Value],
     cells: &[impl Simulated],
 ) -> Vec<UnusedSetting> {
     let Some(first) = cells.first() else {
@@ -155,7 +156,12 @@ pub(super) fn unused_settings(
             .map(|(_, setting)| setting),
     );
     unused.extend(files.cluster.other_versions(&profiles));
-    unused.extend(files.cluster.other_elr(&profiles));
+    unused.extend(
+        files
+            .cluster
+            .other_elr(&profiles)
+            .or_else(|| in_all(&clusters, |cluster| unstored_min_isr(&files.nodes, cluster))),
+    );
     unused.extend(in_all(&clusters, |cluster| {
         files.cluster.other_racks(&cluster.brokers)
     }));
@@ -163,8 +169,8 @@ pub(super) fn unused_settings(
     unused.extend(missing_role(&files.nodes));
     let differences = cells
         .iter()
-        .flat_map(|cell| differences(files, simulated, cell));
-    let factor = simulated
+        .flat_map(|cell| differences(files, applied, cell));
+    let factor = applied
         .iter()
         .find(|value| value.name == FACTOR && !value.is_default);
     let other_factor =
@@ -194,6 +200,15 @@ fn other_factor(factor: &Value, cluster: &ClusterSpec) -> Option<UnusedSetting> 
     differs.then(|| UnusedSetting::new(FACTOR, &factor.place, reason))
 }
 
+/// Reports an output of `kafka-configs` that a cluster with the ELR cannot give, if `cluster` has the ELR.
+fn unstored_min_isr(nodes: &Nodes, cluster: &ClusterSpec) -> Option<UnusedSetting> {
+    let MinIsr::NotStored(place) = Resolver::new(nodes, &cluster.profile).min_isr else {
+        return None;
+    };
+    let reason = "with the ELR, min.insync.replicas is a dynamic default of the cluster, and no broker has its own";
+    Some(elr_difference(false, place, reason))
+}
+
 /// Reports files that describe only brokers, or only controllers.
 fn missing_role(nodes: &Nodes) -> Option<UnusedSetting> {
     let described = nodes.list.iter().filter(|node| node.file.is_some());
@@ -206,26 +221,23 @@ fn missing_role(nodes: &Nodes) -> Option<UnusedSetting> {
     let (missing, reason) = if !roles.has_controller() {
         (
             controllers,
-            "they decide on sessions and elections, and with the ELR on min.insync.replicas",
+            "when a broker is fenced, who is elected, and with the ELR the minimum ISR",
         )
     } else if !roles.has_broker() {
-        (
-            brokers,
-            "they decide on the ISR, on fetches and on the size of records",
-        )
+        (brokers, "who is in the ISR, and which writes succeed")
     } else {
         return None;
     };
 
     let file = described.filter_map(|node| node.file.as_deref()).next()?;
     let statement = format!("the settings of the {missing} are unknown");
-    let reason = format!("no file has their role in process.roles, but {reason}");
+    let reason = format!("no file has that role in process.roles. The {missing} decide {reason}");
     let remedy = format!("--properties with the file or the log of one of the {missing}");
     Some(UnusedSetting::new(missing, file, &reason).differing(statement, remedy))
 }
 
 /// Returns the differences of single settings in one cell, the most telling first.
-fn differences<S: Simulated>(files: &Files, simulated: &[&Value], cell: &S) -> Vec<UnusedSetting> {
+fn differences<S: Simulated>(files: &Files, applied: &[&Value], cell: &S) -> Vec<UnusedSetting> {
     // The default of a topic or a group says nothing about its own value.
     let mut written = cell.written_values();
     written.retain(|value| {
@@ -239,7 +251,7 @@ fn differences<S: Simulated>(files: &Files, simulated: &[&Value], cell: &S) -> V
 
         for name in files.nodes.simulated_names().filter(|name| matters(name)) {
             let in_force = resolver.resolve(name);
-            let applied = simulated.iter().find(|value| value.name == name);
+            let applied = applied.iter().find(|value| value.name == name);
             let conflict = conflict(&resolver, &in_force, cell);
             found.extend(conflict.or_else(|| {
                 other_than_simulated(&resolver, &in_force, applied.copied(), &profile)
@@ -267,11 +279,14 @@ fn conflict(
 ) -> Option<UnusedSetting> {
     match in_force.conflict.as_ref()? {
         Conflict::Disagreement(readers) => Some(disagreement(resolver, in_force.readers, readers)),
-        Conflict::NotInForce(given) => {
+        Conflict::NotInForce {
+            given,
+            is_on_reader,
+        } => {
             // If the value in force is unknown, the scenario's stands for it.
             let layers = layers_for(&given.name, &given.text, &given.place, cell.values());
             let is_simulated = in_force.value.is_none() && cell.has_values(layers);
-            (!is_simulated).then(|| not_in_force(resolver, in_force, given))
+            (!is_simulated).then(|| not_in_force(resolver, in_force, given, *is_on_reader))
         }
     }
 }
@@ -285,10 +300,10 @@ fn disagreement(
     let name = &first.name;
     let nodes = plural(readers);
     let reason = format!(
-        "{} has {}. But {} has {}. isrlab uses the first value",
-        first_node.label(),
+        "{} has {}. But {} has {}. isrlab takes the value of the lowest id",
+        first_node.label,
         describe(resolver, first),
-        other_node.label(),
+        other_node.label,
         describe(resolver, other),
     );
 
@@ -313,7 +328,12 @@ fn disagreement(
         .differing(format!("the {nodes} disagree on {name}"), remedy)
 }
 
-fn not_in_force(resolver: &Resolver<'_>, in_force: &InForce<'_>, given: &Value) -> UnusedSetting {
+fn not_in_force(
+    resolver: &Resolver<'_>,
+    in_force: &InForce<'_>,
+    given: &Value,
+    is_on_reader: bool,
+) -> UnusedSetting {
     let Value {
         name, text, place, ..
     } = given;
@@ -340,9 +360,9 @@ fn not_in_force(resolver: &Resolver<'_>, in_force: &InForce<'_>, given: &Value) 
             format!("the {nodes} have the dynamic value {actual}"),
             format!("kafka-configs with --alter --delete-config {name}"),
         ),
-        Some((Source::Logged | Source::Described, actual)) if in_force.readers != Readers::Controllers => (
+        Some((Source::Logged | Source::Described, actual)) if is_on_reader => (
             format!("the {nodes} run with {actual}"),
-            "a restart with this file and without a dynamic value, and then the new output".to_owned(),
+            "the log after a restart with this file".to_owned(),
         ),
         Some((_, actual)) => (
             format!("only the {nodes} read it, and they have {actual}"),
@@ -367,9 +387,7 @@ fn other_than_simulated(
     let value = in_force.value.as_ref()?;
     let name = &value.name;
     let absent = Value::absent(name, "");
-    if value.text == applied.unwrap_or(&absent).text
-        || resolver.text(value) == resolver.text(applied.unwrap_or(&absent))
-    {
+    if resolver.text(value) == resolver.text(applied.unwrap_or(&absent)) {
         return None;
     }
 
@@ -395,9 +413,16 @@ fn only_in_scenario(resolver: &Resolver<'_>, written: &WrittenValue, file: &str)
         Holder::Nodes => describe(resolver, &absent),
         _ => format!("Kafka's default, because {file} lacks the setting"),
     };
-    let reason = format!("isrlab simulates {text}, but the real value is {default}");
+    let reason = format!("isrlab simulates {text}, but the files give {default}");
 
-    let mut remedy = format!("{name}={text} in {file}");
+    let mut remedy = match written.holder {
+        Holder::Nodes if !resolver.is_stored(name) => format!(
+            "{name}={text} in the files of all {}",
+            plural(Readers::of(name))
+        ),
+        Holder::Nodes => format!("{name}={text} in the files of all nodes"),
+        _ => format!("{name}={text} in {file}"),
+    };
     if resolver.is_stored(name) {
         remedy += &format!(", and {}", store_command(text));
     }
@@ -434,19 +459,16 @@ fn store_command(value: &str) -> String {
 
 /// Returns a sentence if the ELR is simulated, and no file proves the `min.insync.replicas` that Kafka has stored.
 pub(super) fn unproven_min_isr(nodes: &Nodes, cell: &impl Simulated) -> Option<String> {
-    if (nodes.list.is_empty() && nodes.defaults_file.is_none()) || cell.is_overridden(MIN_ISR) {
-        return None;
-    }
-
-    cell.clusters().iter().find_map(|cluster| match Resolver::new(nodes, &cluster.profile).min_isr {
-        MinIsr::OfLeaders | MinIsr::Stored => None,
-        MinIsr::Assumed => Some(format!(
+    let clusters = cell.clusters();
+    let mut resolvers = clusters
+        .iter()
+        .map(|cluster| Resolver::new(nodes, &cluster.profile));
+    let is_assumed =
+        !nodes.list.is_empty() && resolvers.any(|resolver| resolver.min_isr == MinIsr::Assumed);
+    (is_assumed && !cell.is_overridden(MIN_ISR)).then(|| {
+        format!(
             "With the ELR, Kafka stores {MIN_ISR} once, so no file proves it. \
             To check it, also pass the output of `{KAFKA_CONFIGS} --describe`."
-        )),
-        MinIsr::NotStored(place) => Some(format!(
-            "The ELR is simulated, but your cluster may lack it: {place} shows no {MIN_ISR} that is stored \
-            for all brokers. `kafka-features --bootstrap-server HOST describe` shows the feature."
-        )),
+        )
     })
 }

@@ -16,6 +16,8 @@ pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the se
 
 const LOG_HELP: &str = "if it is a log, pass only the last block that starts with `Config values:`";
 
+const WHOLE_BLOCK_HELP: &str = "pass the whole block, from the output of one process";
+
 const DESCRIBE_HELP: &str = "pass the unchanged output of kafka-configs --bootstrap-server HOST --describe --entity-type brokers";
 
 pub(super) const TOPIC_HELP: &str =
@@ -78,12 +80,17 @@ fn refusal_error(refusal: Refusal, file: &str) -> LoadError {
         Refusal::CutOff(line) => (
             line,
             "starts a block of settings that is cut off, or that another block interrupts",
-            "pass the whole block, from the log of one process",
+            WHOLE_BLOCK_HELP,
         ),
         Refusal::Interleaved(line) => (
             line,
             "gives a second value to a setting, so the blocks of two logs are mixed",
             "pass the log of each process as a file of its own",
+        ),
+        Refusal::OutsideBlock(line) => (
+            line,
+            "has a setting whose block lacks its heading, or is mixed with another block",
+            WHOLE_BLOCK_HELP,
         ),
         Refusal::BesideDump(line) => (
             line,

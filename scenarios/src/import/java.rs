@@ -83,7 +83,10 @@ pub(super) fn entries(text: &str) -> Vec<Entry> {
         }
         joined += part;
 
-        let (name, mut value) = split(joined.strip_prefix("export ").unwrap_or(&joined));
+        let variable = joined
+            .strip_prefix("export ")
+            .filter(|rest| rest.starts_with("KAFKA_"));
+        let (name, mut value) = split(variable.unwrap_or(&joined));
         if name.starts_with("KAFKA_") {
             // A variable follows the rules of a shell, which has trailing comments and quotes.
             value = value.split_once(" #").map_or(value, |(before, _)| before);

@@ -85,7 +85,7 @@ impl Properties {
         profiles: &[Profile],
     ) -> Result<Self, LoadError> {
         let tables = scenario.values();
-        let mut files = read::read(paths, check_kind, tables, profiles)?;
+        let mut files = read::read(paths, check_kind, tables, profiles, brokers.len())?;
 
         resolve::check_fixed_settings(&files.nodes, &mut files.account);
         let of_clients = resolve::client_values(&files.clients, &mut files.account)?;

@@ -69,7 +69,12 @@ impl NodeFile {
         let kind = section.dump.as_ref().map(|dump| dump.kind);
         let is_dynamic = matches!(kind, Some(DumpKind::Dynamic | DumpKind::ClusterDefaults));
 
-        let unset = section.dump.iter().flat_map(|dump| &dump.unset);
+        // `kafka-configs` also prints `null` for a setting that only has a synonym.
+        let unset = section
+            .dump
+            .iter()
+            .flat_map(|dump| &dump.unset)
+            .filter(|entry| entry.source == Source::Logged);
         let unset =
             unset.filter(|entry| is_node_setting(&entry.name) && is_settings_key(&entry.name));
         let values = unset.map(|entry| Value {
@@ -86,12 +91,19 @@ impl NodeFile {
             values: values.collect(),
         }
     }
+
+    fn has_own_dynamic_value(&self) -> bool {
+        self.values
+            .iter()
+            .any(|value| value.source == Source::DynamicForBroker)
+    }
 }
 
 /// A broker, a controller, or both.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
-    id: Option<i32>,
+    /// A name for messages, such as `node 1`.
+    pub label: String,
     pub roles: Roles,
     /// The first file or log that describes the node; `None` if only its dynamic values are known.
     pub file: Option<String>,
@@ -130,21 +142,17 @@ impl Node {
             // `kafka-configs` lists only brokers.
             None => Roles::Broker,
         };
+        let label = match (id, files.first()) {
+            (Some(id), _) => format!("node {id}"),
+            (None, Some(file)) => format!("the node of {}", file.path),
+            (None, None) => "another broker".to_owned(),
+        };
         Ok(Node {
-            id,
+            label,
             roles,
             file: described.map(|file| file.path.clone()),
             values,
         })
-    }
-
-    /// Returns a name for messages, such as `node 1`.
-    pub(super) fn label(&self) -> String {
-        match (self.id, &self.file) {
-            (Some(id), _) => format!("node {id}"),
-            (None, Some(file)) => format!("the node of {file}"),
-            (None, None) => "a broker".to_owned(),
-        }
     }
 
     /// Returns its values for a setting, from all sources.
@@ -178,11 +186,14 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Groups files into nodes.
+    /// Groups files into nodes, for a scenario with `broker_count` brokers.
     ///
     /// # Errors
     /// If two files of one node disagree, or two lists of the cluster's defaults.
-    pub(super) fn assemble(mut files: Vec<NodeFile>) -> Result<Self, LoadError> {
+    pub(super) fn assemble(
+        mut files: Vec<NodeFile>,
+        broker_count: usize,
+    ) -> Result<Self, LoadError> {
         let mut cluster_defaults = Vec::new();
         for file in &mut files {
             let is_for_cluster = |value: &mut Value| value.source == Source::DynamicForCluster;
@@ -196,6 +207,12 @@ impl Nodes {
             .iter()
             .map(|(id, files)| Node::of(*id, files))
             .try_collect()?;
+
+        // The dynamic value of one broker says nothing about the brokers that no file names.
+        let brokers = list.iter().filter(|node| node.roles.has_broker());
+        if files.iter().any(NodeFile::has_own_dynamic_value) && brokers.count() < broker_count {
+            list.push(Node::of(None, &[])?);
+        }
 
         // A broker that only a list of dynamic values names is taken to have the files of the others.
         let described = list
@@ -229,11 +246,13 @@ fn group_by_node(files: &[NodeFile]) -> Vec<(Option<i32>, Vec<&NodeFile>)> {
     let mut by_id: BTreeMap<i32, Vec<&NodeFile>> = BTreeMap::new();
     let mut templates = Vec::new();
     let mut shared = Vec::new();
+    let mut unnamed = Vec::new();
     for file in files {
         match (file.id, file.roles) {
             (Some(id), _) => by_id.entry(id).or_default().push(file),
             (None, Some(_)) => templates.push(file),
             (None, None) if file.is_dynamic && file.values.is_empty() => {}
+            (None, None) if file.has_own_dynamic_value() => unnamed.push((None, vec![file])),
             (None, None) => shared.push(file),
         }
     }
@@ -243,15 +262,17 @@ fn group_by_node(files: &[NodeFile]) -> Vec<(Option<i32>, Vec<&NodeFile>)> {
         .into_iter()
         .map(|(id, files)| (Some(id), files))
         .collect_vec();
+    groups.append(&mut unnamed);
     for &template in &templates {
         let is_alone = templates
             .iter()
             .filter(|other| other.roles == template.roles)
             .count()
             == 1;
-        // The file of a node without roles only adds to the brokers' template.
+        // Among several templates, the file of a node without roles adds to the brokers' template.
+        let is_for_any_node = templates.len() == 1 || template.roles.is_some_and(Roles::has_broker);
         let fits = |files: &[&NodeFile]| match files.iter().find_map(|file| file.roles) {
-            None => template.roles.is_some_and(Roles::has_broker) && is_described(files),
+            None => is_for_any_node && is_described(files),
             roles => roles == template.roles,
         };
 
@@ -269,9 +290,7 @@ fn group_by_node(files: &[NodeFile]) -> Vec<(Option<i32>, Vec<&NodeFile>)> {
     }
 
     if !shared.is_empty() && !groups.iter().any(|(_, files)| is_described(files)) {
-        groups.push((None, Vec::new()));
-        let (_, own_files) = groups.last_mut().expect("it was just added");
-        own_files.append(&mut shared);
+        groups.push((None, std::mem::take(&mut shared)));
     }
     for (_, files) in groups.iter_mut().filter(|(_, files)| is_described(files)) {
         files.extend(&shared);
@@ -292,7 +311,9 @@ fn check_agreement(values: &[Value]) -> Result<(), LoadError> {
             .entry((&value.name, value.source))
             .or_insert(value);
         let mut help = "both describe the same node, so keep one value".to_owned();
-        if is_setting_of(TOPIC, &value.name) {
+        if value.source != Source::Written {
+            help = "both describe the same node, so pass only its latest output".to_owned();
+        } else if is_setting_of(TOPIC, &value.name) {
             help += &format!(". If it is a topic's: {TOPIC_HELP}");
         }
         value.check_agrees_with(first, &help)?;

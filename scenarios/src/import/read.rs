@@ -9,6 +9,8 @@ use std::path::PathBuf;
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::ClientProfile;
 
+use itertools::Itertools;
+
 use super::account::{Account, spelling_help};
 use super::clients::{Clients, DEFAULT_RANK};
 use super::cluster::StatedCluster;
@@ -51,7 +53,7 @@ pub(super) struct Files {
     pub account: Account,
 }
 
-/// Reads the files at `paths` for `scenario`, which will run under `profiles`.
+/// Reads the files at `paths` for `scenario`, which has `broker_count` brokers and will run under `profiles`.
 ///
 /// # Errors
 /// If a file cannot be read, is damaged, has a topic's settings or an invalid value, or has no setting that `scenario`
@@ -61,6 +63,7 @@ pub(super) fn read(
     check_kind: KindCheck,
     scenario: &ScenarioFile,
     profiles: &[Profile],
+    broker_count: usize,
 ) -> Result<Files, LoadError> {
     let mut reader = FileReader {
         scenario,
@@ -77,7 +80,7 @@ pub(super) fn read(
     }
 
     Ok(Files {
-        nodes: Nodes::assemble(reader.node_files)?,
+        nodes: Nodes::assemble(reader.node_files, broker_count)?,
         clients: reader.clients,
         cluster: reader.cluster,
         controllers: reader.controllers,
@@ -122,6 +125,7 @@ impl FileReader<'_> {
     fn add_written(&mut self, section: &mut Section, file: &str) -> Result<usize, LoadError> {
         let entries = &mut section.entries;
         let has_release = self.cluster.take_release(entries, file);
+        check_one_spelling(entries, file)?;
         for entry in ambiguous_entries(entries, self.scenario) {
             self.add_ambiguous(entry, file);
         }
@@ -326,8 +330,8 @@ impl FileReader<'_> {
         let mut used = 0;
         let mut node = NodeFile::new(section, file);
         for entry in entries {
-            let is_last = std::ptr::eq(last[entry.name.as_str()], entry);
-            if !is_last {
+            let winner = last[entry.name.as_str()];
+            if !std::ptr::eq(winner, entry) && winner.source == entry.source {
                 continue;
             }
 
@@ -339,7 +343,9 @@ impl FileReader<'_> {
         }
 
         for client in owners.iter().filter(|owner| CLIENTS.contains(owner)) {
+            // A file with only addresses and serialisers still shows that the client has the defaults.
             self.clients.add_file(format!("{client}."), file);
+            used += table_names(self.scenario, client).len().min(1);
         }
 
         // A file with only names such as `producer.acks` describes no node.
@@ -427,7 +433,7 @@ impl FileReader<'_> {
             "client.rack" => None,
             // The Java producer lacks this setting.
             "socket.timeout.ms" if !self.is_librdkafka() => None,
-            // This one is compared with the topics. It takes a positive number too.
+            // `[settings]` lacks this one, so borrow the schema of another positive number.
             FACTOR => SchemaNode::section(section).key(MIN_ISR),
             _ => SchemaNode::section(section).key(name),
         };
@@ -459,4 +465,19 @@ impl FileReader<'_> {
                 .map(|producer| producer.client_library)
                 .all(|library| library == Some(ClientLibrary::Librdkafka))
     }
+}
+
+/// Refuses a file with both properties and `KAFKA_*` variables. Kafka or its container ignores one of the two.
+fn check_one_spelling(entries: &[Entry], file: &str) -> Result<(), LoadError> {
+    let known = entries.iter().filter(|entry| is_known_entry(entry));
+    let is_variable = |entry: &Entry| entry.name.starts_with("KAFKA_");
+    let mut spellings = known.dedup_by(|first, second| is_variable(first) == is_variable(second));
+    let Some(entry) = spellings.nth(1) else {
+        return Ok(());
+    };
+
+    let message = "mixes properties and KAFKA_* variables in one file";
+    let help = "Kafka reads only properties there, and a container only variables; keep one form"
+        .to_owned();
+    Err(LoadError::in_file(&entry.place(file), message, Some(help)))
 }

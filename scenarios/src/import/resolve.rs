@@ -1,7 +1,7 @@
 //! The second step: resolves each setting on the nodes or clients that read it.
 //!
-//! A node's value is the first of: its dynamic value, the cluster's dynamic default, the output of `kafka-configs`,
-//! the last block of its log, its file, and Kafka's default. That is the order of [`Source`].
+//! A node's value is the first of: its dynamic value, the cluster's dynamic default, the last block of its log, its
+//! file, and Kafka's default. The output of `kafka-configs --all` counts as a newer log. That is the order of [`Source`].
 
 use std::collections::BTreeMap;
 
@@ -53,8 +53,11 @@ pub(super) struct InForce<'a> {
 pub(super) enum Conflict<'a> {
     /// Two readers have different values. The first one has the lowest id.
     Disagreement([(&'a Node, Value); 2]),
-    /// A file has this value, but the value in force is another, or is unknown.
-    NotInForce(&'a Value),
+    /// The file of a node has the `given` value, but the value in force is another, or is unknown.
+    NotInForce {
+        given: &'a Value,
+        is_on_reader: bool,
+    },
 }
 
 /// Resolves the settings of some nodes under one profile.
@@ -109,9 +112,7 @@ impl<'a> Resolver<'a> {
             .find(|(_, other)| first.is_some_and(|first| self.text(first) != self.text(other)));
         let conflict = match other {
             Some(other) => Some(Conflict::Disagreement([values[0].clone(), other.clone()])),
-            None => self
-                .value_not_in_force(name, readers, value.as_ref())
-                .map(Conflict::NotInForce),
+            None => self.value_not_in_force(name, readers, value.as_ref()),
         };
         InForce {
             readers,
@@ -159,13 +160,13 @@ impl<'a> Resolver<'a> {
         values
     }
 
-    /// Returns a value that someone has given to a node, and that differs from the one `in_force` with a possible effect.
+    /// Finds a value that someone has given to a node, and that differs from the one `in_force` with a possible effect.
     fn value_not_in_force(
         &self,
         name: &str,
         readers: Readers,
         in_force: Option<&Value>,
-    ) -> Option<&'a Value> {
+    ) -> Option<Conflict<'a>> {
         let is_dynamic = in_force.is_some_and(|value| value.source.is_dynamic())
             || (name == MIN_ISR && self.min_isr == MinIsr::Stored);
         let is_harmless = |given: &Value| {
@@ -181,17 +182,23 @@ impl<'a> Resolver<'a> {
         // A controller keeps no topics, and has its own threads and sockets.
         let nodes = self.nodes.list.iter();
         let nodes = nodes.filter(|node| node.roles.has_broker() || readers != Readers::Brokers);
-        nodes
-            .flat_map(|node| {
-                // A dump shows what a reader has, or had. For another node, it reveals a line in its file.
-                let is_reader = reads(node, readers) && readers != Readers::NoFile;
-                let values = node
-                    .values
-                    .iter()
-                    .filter(|value| value.name == name && !value.is_default);
-                values.filter(move |value| value.source == Source::Written || !is_reader)
-            })
-            .find(|given| !is_harmless(given))
+        for node in nodes {
+            // A log shows what a reader has, or had. For another node, it reveals a line in its file.
+            let is_on_reader = reads(node, readers) && readers != Readers::NoFile;
+            let is_in_file = |value: &Value| {
+                matches!(value.source, Source::Written | Source::Described) || !is_on_reader
+            };
+            let mut chosen = node
+                .values_of(name)
+                .filter(|value| !value.is_default && is_in_file(value));
+            if let Some(given) = chosen.find(|given| !is_harmless(given)) {
+                return Some(Conflict::NotInForce {
+                    given,
+                    is_on_reader,
+                });
+            }
+        }
+        None
     }
 }
 
@@ -200,14 +207,17 @@ fn stored_min_isr(nodes: &Nodes) -> MinIsr<'_> {
     let values = || nodes.list.iter().flat_map(|node| node.values_of(MIN_ISR));
 
     // With the ELR, Kafka refuses a value for one broker, and refuses to delete the stored one.
-    let own_value = values().find(|value| value.source > Source::Logged);
-    if let Some(value) = own_value {
+    let with_source = |source| values().find(|value| value.source == source);
+    let unstored = with_source(Source::Described)
+        .map(|value| &value.place)
+        .or(nodes.defaults_file.as_ref());
+    if let Some(value) = with_source(Source::DynamicForBroker) {
         MinIsr::NotStored(&value.place)
     } else if cluster_default(nodes, MIN_ISR).is_some() {
         MinIsr::Stored
-    } else if let Some(file) = &nodes.defaults_file {
-        MinIsr::NotStored(file)
-    } else if values().any(|value| value.source == Source::Logged) {
+    } else if let Some(place) = unstored {
+        MinIsr::NotStored(place)
+    } else if with_source(Source::Logged).is_some() {
         MinIsr::Stored
     } else {
         MinIsr::Assumed

@@ -120,7 +120,8 @@ fn a_line_that_only_the_scenario_has_is_a_difference() {
 fn only_the_readers_whose_files_are_given_lack_a_setting() {
     check(MIN_2, &[file("acks=all", "linger.ms=5")], "2");
     check(MIN_2, &[file("producer.acks=all", "")], "2 linger.ms");
-    check(MIN_2, &[dump("", "")], "2");
+    check(MIN_2, &["Dynamic configs for broker 1 are:".into()], "2");
+    check(MIN_2, &[file("bootstrap.servers=a:1", "")], "2 linger.ms");
     let session = "settings.broker.session.timeout.ms = '4s'";
     check(session, &[file(BROKER, "")], "1 controllers");
 }
@@ -160,6 +161,7 @@ fn a_built_in_scenario_takes_the_default_that_the_files_leave() {
 #[test]
 fn with_the_elr_the_stored_minimum_is_in_force() {
     let [one, two] = ["min.insync.replicas=1", "min.insync.replicas=2"];
+    let replaced = dump("", one).replace('}', &format!(", STATIC_BROKER_CONFIG:{two}}}"));
     for (texts, expected, is_proven) in [
         (vec![file(COMBINED, two)], "2", false),
         (vec![file(BROKER, ""), file(CONTROLLER, two)], "2", false),
@@ -195,9 +197,10 @@ fn with_the_elr_the_stored_minimum_is_in_force() {
         // A cluster that has stored no value has no ELR.
         (
             vec![file(BROKER, ""), file(CONTROLLER, two), dump("", "")],
-            "1",
-            false,
+            "1 eligible.leader.replicas.version",
+            true,
         ),
+        (vec![replaced], "1 min.insync.replicas", true),
     ] {
         let scenario = check("", &texts, expected);
         assert_eq!(
@@ -212,6 +215,8 @@ fn with_the_elr_the_stored_minimum_is_in_force() {
 fn without_the_elr_each_leader_has_its_own_minimum() {
     let two = "min.insync.replicas=2";
     let second = "process.roles=broker node.id=2";
+    let own_line = format!("  {two} sensitive=false synonyms={{DYNAMIC_BROKER_CONFIG:{two}}}");
+    let only_first = format!("Dynamic configs for broker 1 are:\n{own_line}");
     for (texts, expected) in [
         (vec![file(BROKER, two), file(CONTROLLER, "")], "2"),
         (vec![file(BROKER, ""), file(CONTROLLER, two)], "1"),
@@ -228,6 +233,11 @@ fn without_the_elr_each_leader_has_its_own_minimum() {
             "1 min.insync.replicas",
         ),
         (vec![dump(two, "")], "1 min.insync.replicas"),
+        (
+            vec![file(COMBINED, ""), only_first],
+            "2 min.insync.replicas",
+        ),
+        (vec![file(COMBINED, ""), own_line], "1 min.insync.replicas"),
         (vec![file(COMBINED, two), dump("", "")], "2"),
         (
             vec![file(COMBINED, "min.insync.replicas=1"), log(COMBINED, two)],
@@ -315,7 +325,7 @@ fn only_a_command_sets_a_throttle_or_a_feature() {
         (as_static, format!("1 {name}"), false),
         (dump("", throttle), "1".to_owned(), true),
     ] {
-        let settings = check("", &[text], &expected).file().settings.clone();
+        let settings = check(NO_ELR, &[text], &expected).file().settings.clone();
         assert_eq!(
             settings.is_some_and(|settings| settings.has(name)),
             is_simulated
@@ -390,6 +400,13 @@ fn a_file_without_an_id_applies_to_the_nodes_of_its_roles() {
         check(NO_ELR, &texts, expected);
     }
 
+    let controllers = [
+        file("process.roles=controller", two),
+        file("node.id=100", ""),
+        file(BROKER, two),
+    ];
+    check("", &controllers, "2");
+
     let zookeeper = [
         file("zookeeper.connect=z:1", two),
         file("zookeeper.connect=z:1", ""),
@@ -404,6 +421,7 @@ fn two_files_of_one_node_or_client_must_agree() {
     check_error(&[log(BROKER, two), log(BROKER, one)], "is 1, and 2 in");
     check_error(&[dump("", two), dump("", one)], "is 1, and 2 in");
     check_error(&[file(BROKER, ""), file(COMBINED, "")], "other roles");
+    check_error(&[file(one, "KAFKA_MIN_INSYNC_REPLICAS=2")], "mixes");
     check_error(&[file("acks=1", ""), file("acks=0", "")], "is 0, and 1 in");
 }
 
@@ -448,6 +466,15 @@ fn the_release_in_a_log_must_be_the_simulated_one() {
 }
 
 #[test]
+fn each_node_of_a_log_has_its_own_release() {
+    let start = |id: u32, release: &str| {
+        log(&format!("node.id={id}"), "") + &format!("INFO Kafka version: {release}\n")
+    };
+    check("", &[start(1, "3.8.0") + &start(2, "4.4.0")], "1 version");
+    check("", &[start(1, "3.8.0") + &start(1, "4.4.0")], "1");
+}
+
+#[test]
 fn a_log_that_shows_no_elr_differs_from_a_simulation_with_it() {
     let old =
         "INFO Publishing initial metadata at offset X with metadata.version Optional[4.0-IV3].\n";
@@ -470,12 +497,19 @@ fn a_log_that_shows_no_elr_differs_from_a_simulation_with_it() {
         };
         check(head, &[lines.concat() + &log(COMBINED, "")], expected);
     }
+
+    let logs = [
+        on.to_owned() + &log(COMBINED, ""),
+        off.to_owned() + &log(CONTROLLER, ""),
+    ];
+    check("", &logs, "1 eligible.leader.replicas.version");
 }
 
 #[test]
 fn a_damaged_dump_is_an_error() {
     let heading = "INFO KafkaConfig values: \n";
     let start = format!("{heading}\tbroker.session.timeout.ms = 9000\n");
+    let all = "All configs for broker 1 are:\n";
     let other_block = "INFO LogConfig values: \n\tflush.ms = 1\n (kafka.log.LogConfig)\n";
     let rest = "\tmin.insync.replicas = 3\n\tnode.id = 1\n (kafka.server.KafkaConfig)\n";
     let old = "\tinter.broker.protocol.version = 2.8\n\tunclean.leader.election.enable = false\n";
@@ -485,13 +519,26 @@ fn a_damaged_dump_is_an_error() {
         (format!("{start}--\n"), "cut off"),
         (format!("{start}{old}"), "cut off"),
         (
-            start.replace("\n\t", "#012#011") + "INFO started\n",
+            format!("{start}INFO started (kafka.server.KafkaServer)\n"),
             "cut off",
         ),
         (
-            format!("{start}INFO other\n{other_block}{rest}"),
-            "interrupts",
+            format!("{all}  alter.config.policy.class.name=null sensitive=false synonyms={{}}"),
+            "cut off",
         ),
+        (
+            format!("{start}{rest}{other_block}{rest}"),
+            "lacks its heading",
+        ),
+        (
+            format!("  min.insync.replicas=1\n{start}{rest}"),
+            "is a property",
+        ),
+        (
+            start.replace("\n\t", "#012#011") + "INFO started\n",
+            "cut off",
+        ),
+        (format!("{start}INFO other\n{other_block}{rest}"), "mixed"),
         (format!("{heading}{start}{rest}"), "interrupts"),
         (format!("{start}\tmin.insync.replicas = 2\n{rest}"), "mixed"),
         (

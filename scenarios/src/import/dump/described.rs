@@ -26,6 +26,7 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
     let mut sections = Vec::new();
     // The line of the latest heading `All configs`, until a setting follows it.
     let mut empty_heading = None;
+    let mut last_heading = 1;
     for (number, line) in (1..).zip(text.lines()) {
         if let Some((kind, entity)) = heading(line) {
             if empty_heading.is_some() {
@@ -35,6 +36,7 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
             if line.contains('=') {
                 return Err(Refusal::OtherForm(number));
             }
+            last_heading = number;
             empty_heading = (kind == DumpKind::All).then_some(number);
         } else if let Some(setting) = DescribedSetting::parse(line) {
             if setting.synonyms.starts_with("DYNAMIC_TOPIC_CONFIG") {
@@ -57,8 +59,28 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
 
     match empty_heading {
         Some(number) => Err(Refusal::Empty(number)),
+        None if sections.last().is_some_and(is_cut_off) => Err(Refusal::CutOff(last_heading)),
         None => Ok(sections),
     }
+}
+
+/// Whether a section has the first of all settings, but not the last one that isrlab needs. The list is sorted.
+fn is_cut_off(section: &Section) -> bool {
+    let Some(dump) = section
+        .dump
+        .as_ref()
+        .filter(|dump| dump.kind == DumpKind::All)
+    else {
+        return false;
+    };
+    let has = |name: &str| {
+        section
+            .entries
+            .iter()
+            .chain(&dump.unset)
+            .any(|entry| entry.name == name)
+    };
+    has("alter.config.policy.class.name") && !has("unclean.leader.election.enable")
 }
 
 /// Parses a heading such as `All configs for broker 1 are:`. Its *entity* is `broker 1`.
@@ -114,12 +136,29 @@ impl<'a> DescribedSetting<'a> {
         let is_set = self.synonyms != "}" && !is_default;
         if self.is_sensitive && is_set {
             section.add_hidden(Entry::new(self.name, "", line, source));
-        } else if !self.is_sensitive && self.value != "null" {
+        } else if self.is_sensitive || self.value == "null" {
+            let unset = Entry::new(self.name, "", line, source);
+            section.dump.get_or_insert_default().unset.push(unset);
+        } else {
+            // The value in the broker's file comes first, because the last entry of a name is the one in force.
+            let written = self.static_value().filter(|_| source.is_dynamic());
+            section
+                .entries
+                .extend(written.map(|value| Entry::new(self.name, value, line, Source::Described)));
+
             let entry = Entry::new(self.name, self.value, line, source);
             section.entries.push(Entry {
                 is_default,
                 ..entry
             });
         }
+    }
+
+    /// Returns the value in the broker's file, if the synonyms have it under the same name.
+    fn static_value(&self) -> Option<&'a str> {
+        let (_, rest) = self
+            .synonyms
+            .split_once(&format!("STATIC_BROKER_CONFIG:{}=", self.name))?;
+        rest.split([',', '}']).next()
     }
 }

@@ -70,6 +70,8 @@ impl<'a> LoggedSetting<'a> {
 #[derive(Default)]
 struct Block<'a> {
     heading: &'a str,
+    /// `None` if isrlab simulates nothing of its class.
+    owner: Option<&'static str>,
     /// The number of the heading's line.
     line: usize,
     /// Each setting with the number of its line.
@@ -78,6 +80,10 @@ struct Block<'a> {
     prefix: Option<&'a str>,
     /// The number of the first line that gives a setting a second value.
     conflict: Option<usize>,
+    /// The release in the latest line of the same process, and the number of that line.
+    release: Option<(String, usize)>,
+    /// Whether the settings are in the line of the heading.
+    is_one_line: bool,
     /// Whether a closing line follows the last setting.
     is_closed: bool,
     /// Whether another message follows the last setting.
@@ -101,6 +107,7 @@ impl<'a> Block<'a> {
             self.conflict.get_or_insert(line);
         }
         self.prefix.get_or_insert(setting.prefix);
+        self.is_one_line = line == self.line;
         self.is_closed = false;
         self.is_followed = false;
     }
@@ -115,8 +122,8 @@ impl<'a> Block<'a> {
 
         // The end of a file can leave a part of a setting, and grep prints `--` after a match.
         let is_fragment = line.contains('\t') || is_name(line.trim());
-        let is_one_line = self.settings.values().any(|&(_, line)| line == self.line);
-        self.is_followed |= !is_fragment && !is_one_line;
+        // A layout that ends each message with its logger also has a closing line.
+        self.is_followed |= !is_fragment && !self.is_one_line && logger.is_none();
     }
 
     fn value(&self, name: &str) -> Option<&'a str> {
@@ -164,6 +171,8 @@ fn is_same_prefix(first: &str, second: &str) -> bool {
 #[derive(Default)]
 pub(super) struct Log<'a> {
     blocks: Vec<Block<'a>>,
+    /// The number of the latest line with a setting that follows a closing line, and so lacks its heading.
+    stray_line: Option<usize>,
     release: Option<(String, usize)>,
     feature_level: Option<(LoggedElr, usize)>,
     metadata_version: Option<(KafkaVersion, usize)>,
@@ -178,19 +187,28 @@ impl<'a> Log<'a> {
                 continue;
             }
 
-            if line.contains(BLOCK_MARK) {
+            if line.contains(BLOCK_MARK) || line.trim_end().ends_with(" values:") {
                 log.blocks.push(Block {
                     heading: line,
+                    owner: logging_owner(line),
                     line: number,
                     ..Block::default()
                 });
                 continue;
             }
 
-            if let Some(block) = log.block_of(line) {
-                match LoggedSetting::parse(line).filter(|setting| block.takes(setting)) {
+            if let Some(block) = log.block_of(line, |_| true) {
+                let setting = LoggedSetting::parse(line).filter(|setting| block.takes(setting));
+                let is_stray = block.is_closed
+                    && setting
+                        .as_ref()
+                        .is_some_and(|setting| is_setting(setting.name));
+                match setting {
                     Some(setting) => block.add_setting(&setting, number),
                     None => block.add_other(line),
+                }
+                if is_stray {
+                    log.stray_line = Some(number);
                 }
             }
             log.add_facts(line, number);
@@ -198,22 +216,28 @@ impl<'a> Log<'a> {
         log
     }
 
-    /// Returns the latest block of the process that wrote a line.
+    /// Returns the latest of the `wanted` blocks of the process that wrote a line.
     ///
     /// A collector can mix the lines of several processes. Its prefix then says whose line this is.
-    fn block_of(&mut self, line: &str) -> Option<&mut Block<'a>> {
+    fn block_of(&mut self, line: &str, wanted: fn(&Block<'_>) -> bool) -> Option<&mut Block<'a>> {
         let common_length = |block: &&mut Block<'_>| {
             let pairs = block.heading.bytes().zip(line.bytes());
             pairs.take_while(|(first, second)| first == second).count()
         };
         let recent = self.blocks.len().saturating_sub(OPEN_BLOCKS_MAX);
         // Of equal elements, this returns the last.
-        self.blocks[recent..].iter_mut().max_by_key(common_length)
+        let blocks = self.blocks[recent..].iter_mut();
+        blocks
+            .filter(|block| wanted(block))
+            .max_by_key(common_length)
     }
 
     fn add_facts(&mut self, line: &str, number: usize) {
         if let Some(release) = logged_release(line) {
-            self.release = Some((release, number));
+            self.release = Some((release.clone(), number));
+            if let Some(block) = self.block_of(line, |block| block.owner.is_some()) {
+                block.release = Some((release, number));
+            }
         } else if let Some(level) = logged_feature_level(line) {
             self.feature_level = Some((level, number));
         } else if let Some(version) = logged_metadata_version(line) {
@@ -232,11 +256,11 @@ impl<'a> Log<'a> {
     /// # Errors
     /// If one of those blocks is cut off, or has the lines of another block.
     pub(super) fn latest_sections(&self) -> Result<Vec<Section>, Refusal> {
-        let with_owner = |block: &'_ Block<'a>| logging_owner(block.heading);
-        let mut blocks = Vec::new();
-        for block in &self.blocks {
-            blocks.extend(with_owner(block).map(|owner| (owner, block)));
-        }
+        let owned = self
+            .blocks
+            .iter()
+            .filter_map(|block| Some((block.owner?, block)));
+        let mut blocks = owned.collect_vec();
         let block_count = blocks.len();
 
         // The clients in a broker's log are those of its plugins, such as a reporter of metrics.
@@ -246,10 +270,19 @@ impl<'a> Log<'a> {
         let omits_clients = blocks.len() < block_count;
 
         // A node logs its settings again after each dynamic change.
-        let latest = blocks
-            .into_iter()
-            .rev()
-            .unique_by(|&(owner, block)| (owner, ID_NAMES.map(|name| block.value(name))));
+        let identity = |&(owner, block): &(&'static str, &Block<'a>)| {
+            (owner, ID_NAMES.map(|name| block.value(name)))
+        };
+        let latest = blocks.iter().rev().copied().unique_by(identity);
+
+        // The nodes of one log can have different releases. With one node, the last line has its release.
+        let with_release = blocks
+            .iter()
+            .filter_map(|pair| Some((identity(pair), pair.1.release.as_ref()?)));
+        let mut releases: BTreeMap<_, _> = with_release.collect();
+        if latest.clone().count() == 1 {
+            releases.clear();
+        }
 
         let old_metadata = self
             .metadata_version
@@ -259,9 +292,10 @@ impl<'a> Log<'a> {
         let mut sections = Vec::new();
         for (owner, block) in latest {
             self.check_whole(owner, block)?;
+            let release = releases.get(&identity(&(owner, block))).copied();
             sections.push(block.section(Dump {
                 owner: Some(owner),
-                release: self.release.clone(),
+                release: release.or(self.release.as_ref()).cloned(),
                 elr: self.feature_level.or(implied_elr),
                 omits_clients,
                 ..Dump::default()
@@ -275,6 +309,9 @@ impl<'a> Log<'a> {
     fn check_whole(&self, owner: &str, block: &Block<'a>) -> Result<(), Refusal> {
         if let Some(line) = block.conflict {
             return Err(Refusal::Interleaved(line));
+        }
+        if let Some(line) = self.stray_line.filter(|&line| line > block.line) {
+            return Err(Refusal::OutsideBlock(line));
         }
 
         // A later block could have taken the remaining settings.

@@ -46,7 +46,7 @@ pub(super) struct Dump {
     pub omits_clients: bool,
     /// The settings whose values Kafka has hidden. Their entries have no value.
     pub hidden: Vec<Entry>,
-    /// The settings that Kafka has logged as `null`. Their entries have no value.
+    /// The settings that Kafka has printed as `null`. Their entries have no value.
     pub unset: Vec<Entry>,
 }
 
@@ -85,10 +85,12 @@ pub(super) enum Refusal {
     OtherForm(usize),
     /// The heading `All configs` has no settings.
     Empty(usize),
-    /// A logged block ends before the last setting that isrlab needs.
+    /// A logged block, or the list of all settings, ends before the last setting that isrlab needs.
     CutOff(usize),
     /// A logged block has two values for a setting.
     Interleaved(usize),
+    /// A logged setting follows the end of a block.
+    OutsideBlock(usize),
     /// The file also has a Java property, which the dump does not confirm.
     BesideDump(usize),
 }
@@ -119,7 +121,12 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
 
 /// Parses a line that sets a simulated setting in a properties file. Its value has no placeholder.
 fn simulated_property(line: &str) -> Option<(String, &str)> {
-    // The settings of a dump are indented.
+    // A logged setting is indented too, but has spaces around its `=`.
+    let line = if line.contains(" =") {
+        line
+    } else {
+        line.trim_start()
+    };
     let (name, value) = line.split_once(['=', ':'])?;
     let name = setting_name(name.trim_start_matches("export ").trim_end());
     let is_simulated = is_known(&name) && !is_not_simulated(&name);
