@@ -25,6 +25,20 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
 
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - name: Toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+      - run: cargo run -- replay kafka-4485
+      - run: cargo test --workspace
+
   minimum-rust:
     runs-on: ubuntu-latest
     timeout-minutes: 30

@@ -13,15 +13,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [searches, instructions, seeds, mutants, readers, yaml, recorder, kafka-tests, brokers, python, browser, wasm, package]
+        part: [searches, instructions, seeds, mutants, readers, yaml, recorder, kafka-tests, brokers, python, browser, wasm, platforms, package]
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
       - name: Toolchain of rust-toolchain.toml
         run: rustup toolchain install
-      - name: micromamba, which installs mdBook and yq
-        if: matrix.part == 'wasm' || matrix.part == 'yaml'
+      - name: micromamba, which installs mdBook, yq and actionlint
+        if: matrix.part == 'wasm' || matrix.part == 'yaml' || matrix.part == 'platforms'
         uses: mamba-org/setup-micromamba@v2
       - name: Allow user namespaces, which Ubuntu restricts since 24.04
         if: matrix.part == 'brokers'

@@ -42,7 +42,7 @@ Exit codes:
 
 /// Simulator and model checker for Kafka's replication.
 #[derive(Debug, Parser)]
-#[command(name = "isrlab", version, after_help = EXIT_CODES, max_term_width = 100)]
+#[command(name = "isrlab", bin_name = "isrlab", version, after_help = EXIT_CODES, max_term_width = 100)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub command: Command,

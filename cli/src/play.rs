@@ -183,7 +183,7 @@ fn export(folder: &Path, args: &PlayArgs, page: &str) -> Result<ExitCode, RunErr
     let module = std::fs::read(&path).map_err(|error| {
         RunError::refused(format!(
             "cannot read the WebAssembly module {}: {error}\nBuild it with\n  rustup target add \
-             wasm32-unknown-unknown\n  cargo build -p isrlab-playground --target wasm32-unknown-unknown --profile web\nand pass \
+             wasm32-unknown-unknown\n  cargo rustc -p isrlab-playground --crate-type cdylib --target wasm32-unknown-unknown --profile web\nand pass \
              it with --module target/wasm32-unknown-unknown/web/{MODULE}",
             path.display()
         ))

@@ -208,7 +208,7 @@ pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
     let name: String = scenario.name().chars().map(sanitize).collect();
     let visible = name.trim_start_matches('.');
     let replaced_dots = "_".repeat(name.len() - visible.len());
-    Path::new("isrlab-out").join(replaced_dots + visible)
+    format!("isrlab-out/{replaced_dots}{visible}").into()
 }
 
 /// Warns about values on the command line that have no effect, or a surprising one.

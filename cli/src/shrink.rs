@@ -107,7 +107,9 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
                 file.display()
             )));
         }
-        Some(folder) => folder.join(default.file_name().unwrap_or_default()),
+        Some(folder) => isrlab_runner::folder::with_slashes(
+            &folder.join(default.file_name().unwrap_or_default()),
+        ),
         None => default,
     };
 

@@ -189,8 +189,11 @@ mod tests {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
         let mut files: Vec<String> = std::fs::read_dir(folder)
             .unwrap()
-            .flat_map(|subject| std::fs::read_dir(subject.unwrap().path()).unwrap())
+            .map(|subject| subject.unwrap().path())
+            .filter(|subject| subject.is_dir())
+            .flat_map(|subject| std::fs::read_dir(subject).unwrap())
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .filter(|name| !name.starts_with('.'))
             .collect();
         files.sort();
         let mut listed: Vec<String> = library()

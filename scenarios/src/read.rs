@@ -41,10 +41,23 @@ pub(crate) fn read_bytes(
             noun.contains("scenario").then(|| help.to_owned()),
         ));
     }
-    Ok(bytes)
+    Ok(to_utf8(bytes))
 }
 
-/// Reads a regular file in UTF-8. The arguments are those of [`read_bytes`].
+/// Converts a text in UTF-16 that starts with a byte order mark. Windows PowerShell writes such files for `>`.
+/// Other bytes stay as they are.
+pub(crate) fn to_utf8(bytes: Vec<u8>) -> Vec<u8> {
+    let to_unit = match bytes[..] {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => return bytes,
+    };
+    let (pairs, _) = bytes[2..].as_chunks();
+    let units: Vec<u16> = pairs.iter().map(|&pair| to_unit(pair)).collect();
+    String::from_utf16_lossy(&units).into_bytes()
+}
+
+/// Reads a regular file in UTF-8 or UTF-16. The arguments are those of [`read_bytes`].
 pub(crate) fn read_file(
     path: &Path,
     noun: &str,

@@ -60,7 +60,7 @@ pub(crate) struct SearchOptions {
     /// Stop each search after this many distinct states. Each then uses one thread [default: none; in `cluster`, 400,000 once a guarantee is violated]
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
-    /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB; Linux only [default and maximum: half of what is free]
+    /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB [default and maximum: half of what is free]
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| text.parse().or_else(|_| parse_size(text).map(i64::unsigned_abs)))]
     pub max_memory: Option<u64>,
     /// Stop everything after this time, such as 90s or 5m

@@ -144,7 +144,8 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 
     let mut document = document(&results, &checks, &view);
     document.notes = output::input_notes();
-    document.report = written_folder.map(|folder| folder.join(REPORT_FILE));
+    document.report =
+        written_folder.map(|folder| isrlab_runner::folder::with_slashes(&folder.join(REPORT_FILE)));
     document.data["strict"] = json!(request.strict);
     document.data["unjudged"] = json!(results.unjudged());
     Ok(common.output.report(document, checks))

@@ -340,9 +340,10 @@ fn every_counterexample_is_written_in_each_format() {
 fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
     for option in ["junit", "save", "out"] {
         let line = "isr --profile pre-4485 --followers 1 --lag 2 --gap 1 --allow all";
-        let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
+        let path = crate::common::impossible_path();
+        let (code, _, error) = run(&format!("{line} --{option} {path}"));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{error}");
-        assert!(error.contains("/proc/nowhere/file"), "{error}");
+        assert!(error.contains(&path), "{error}");
         assert!(!error.contains("CSV"), "{error}");
     }
 }

@@ -21,6 +21,11 @@ pub(crate) const SKIPPED_FOLDERS: [&str; 5] = [
     "isrlab-out",
 ];
 
+/// Returns a path that no user of any system can create, because the name of its folder is too long.
+pub(crate) fn impossible_path() -> String {
+    format!("{}/file", "x".repeat(300))
+}
+
 /// Returns the files in `folder` and below, in no fixed order.
 pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
@@ -28,7 +33,8 @@ pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy();
         let is_hidden = name.starts_with('.') && name != ".ci" && name != ".github";
-        if path.is_file() {
+        // The Finder of macOS leaves this file in each folder that it shows.
+        if path.is_file() && name != ".DS_Store" {
             found.push(path);
         } else if path.is_dir() && !is_hidden && !SKIPPED_FOLDERS.contains(&&*name) {
             found.extend(files(&path));

@@ -246,7 +246,8 @@ fn no_request_ends_it() {
     assert!(status.contains("404"), "{status}");
     let (status, _) = get(address, "/.states/0/999999/0");
     assert!(status.contains("404"), "{status}");
-    let idle: Vec<_> = (0..1000)
+    // The server takes 64 connections. A terminal of macOS allows a process only 256 open files.
+    let idle: Vec<_> = (0..100)
         .map_while(|_| TcpStream::connect(address).ok())
         .collect();
     drop(idle);
@@ -254,7 +255,7 @@ fn no_request_ends_it() {
         std::thread::sleep(Duration::from_millis(50));
         send(b"GET /.status HTTP/1.1\r\nHost: localhost\r\n\r\n").contains("200")
     });
-    assert!(results, "it has not recovered after 1000 connections");
+    assert!(results, "it has not recovered after 100 connections");
 }
 
 fn refused(line: &str) -> String {

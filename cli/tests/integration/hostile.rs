@@ -1,5 +1,6 @@
 //! Large, odd and hostile input gets a clear error or the right result, and damages no file.
 
+#[cfg(unix)]
 use std::os::unix::fs::symlink;
 
 use crate::common::*;
@@ -31,13 +32,16 @@ fn control_codes_in_logs_are_escaped() {
 
 #[test]
 fn control_codes_in_the_name_of_a_scenario_are_escaped() {
-    let (lab, name) = (Lab::new(), format!("a{CODES}.toml"));
+    // Windows allows no C0 code in the name of a file.
+    let codes = CODES.replace(|c: char| cfg!(windows) && c < ' ', "");
+    let (lab, name) = (Lab::new(), format!("a{codes}.toml"));
     lab.write(&name, SMALL);
     assert_escaped(&lab.run(&["validate", &name]));
     assert_escaped(&lab.run(&["trace", &name, "--to", "10ms"]));
 }
 
 #[test]
+#[cfg(unix)]
 fn counterexamples_and_shrunk_scenarios_replace_links() {
     let lab = Lab::new();
     lab.write("precious", "mine");
@@ -78,6 +82,7 @@ fn too_many_clients_for_the_partitions_are_refused() {
 }
 
 #[test]
+#[cfg(unix)]
 fn results_replace_links_and_do_not_wait_for_pipes() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
@@ -115,7 +120,13 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
 
 #[test]
 fn odd_sentences_and_names_are_escaped_in_xml_and_csv() {
-    let (lab, name) = (Lab::new(), "=F(1)\u{fffe}.toml");
+    // The file system of macOS rejects U+FFFE in a name.
+    let name = if cfg!(target_os = "macos") {
+        "=F(1).toml"
+    } else {
+        "=F(1)\u{fffe}.toml"
+    };
+    let lab = Lab::new();
     lab.write(
         name,
         include_str!("../../../scenarios/tests/cases/verdicts/odd-names.toml"),
@@ -145,7 +156,10 @@ fn no_input_becomes_a_workflow_command() {
         "a\n ::error::x.toml",
         "##[error]x.toml",
     ] {
-        lab.write(name, SMALL.replace("3s", "100ms"));
+        // Windows allows no colon in the name of a file. The error about the missing file quotes it then.
+        if !(cfg!(windows) && name.contains(':')) {
+            lab.write(name, SMALL.replace("3s", "100ms"));
+        }
         for command in ["replay", "validate", "shrink"] {
             let got = lab.run(&[command, name]);
             for line in got.out.lines().chain(got.err.lines()) {

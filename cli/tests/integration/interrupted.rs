@@ -195,7 +195,6 @@ fn a_result_that_cannot_be_printed_is_told_of() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn a_folder_below_what_is_no_folder_is_an_io_failure() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);

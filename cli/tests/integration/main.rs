@@ -31,7 +31,6 @@ mod formulas;
 mod fuzz;
 mod gate;
 mod generated_rules;
-#[cfg(unix)]
 mod harmful_rules;
 mod hostile;
 mod inputs;
@@ -49,7 +48,6 @@ mod outage_reasons;
 mod outages;
 mod overrides;
 mod page;
-#[cfg(unix)]
 mod parts;
 mod paths;
 mod play;

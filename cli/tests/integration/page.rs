@@ -2,7 +2,9 @@
 //!
 //! - A fenced block is a file if the text before it ends with its name in backticks and a colon.
 //! - A command starts with `isrlab`. It is indented, in a `sh` block or in backticks. It must exit
-//!   with 0, unless its comment says "exits with N".
+//!   with 0, unless the last line of prose before its block gives another code. "exits with N"
+//!   applies to the last command of the block, and "exit with N" to all of its commands.
+//! - Every line of such a block can be pasted into bash and zsh, so it has no comment and no glob.
 //! - A `text` block shows whole paragraphs of the previous command's output, and
 //!   `SNAPSHOTS=overwrite` updates them. A block after an HTML comment belongs to another test.
 
@@ -24,6 +26,8 @@ enum PageItem<'a> {
         content: &'a str,
     },
     Command(Command),
+    /// A line of an indented block or a `sh` block, whichever program it runs.
+    ShellLine(String),
     /// The position of a block's content in the page, in bytes.
     Output(Range<usize>),
 }
@@ -38,50 +42,104 @@ struct Command {
 }
 
 impl Command {
-    fn parse(code: &str, is_inline: bool) -> Option<Self> {
+    fn parse(code: &str, is_inline: bool, exit_code: i32) -> Option<Self> {
         let code = unwrapped(code).replace("cargo run -- ", "isrlab ");
-        let (code, comment) = code.split_once(" #").unwrap_or((&code, ""));
-        let (line, file) = code.split_once(" > ").unwrap_or((code, ""));
+        let (line, file) = code.split_once(" > ").unwrap_or((code.as_str(), ""));
         let arguments = line.strip_prefix("isrlab ")?;
         let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
         let has_placeholder = arguments.split(' ').any(is_placeholder);
         let is_bare = !arguments.contains(' ') && !["list", "schema"].contains(&arguments);
-        let exit_code = comment.split_once("exits with ");
         Some(Command {
             line: if has_placeholder {
                 format!("isrlab {}", arguments.split(' ').next()?)
             } else {
                 line.to_owned()
             },
-            exit_code: exit_code.map_or(0, |(_, rest)| rest[..1].parse().unwrap()),
+            exit_code,
             stdout_file: (!file.is_empty()).then(|| file.to_owned()),
             is_mention: has_placeholder || is_inline && is_bare,
         })
     }
 }
 
-fn commands(text: &str, is_script: bool) -> Vec<PageItem<'static>> {
-    let mut commands = Vec::new();
-    for line in text.replace(" \\\n", " ").lines() {
-        if is_script || line.starts_with("    ") {
-            commands.extend(Command::parse(line, false));
-        }
-        let spans = line.split('`').skip(1).step_by(2);
-        commands.extend(spans.filter_map(|span| Command::parse(span, true)));
+/// Returns the digit after the last `phrase` in a line of prose. A table row states no exit code.
+fn stated_exit_code(prose: &str, phrase: &str) -> Option<i32> {
+    if prose.starts_with('|') {
+        return None;
     }
-    commands.into_iter().map(PageItem::Command).collect()
+    let (_, rest) = prose.rsplit_once(phrase)?;
+    rest.get(..1)?.parse().ok()
+}
+
+/// Returns the lines and commands of a block. `introduction` is the last line of prose before it.
+fn block_commands(introduction: &str, block: &str) -> Vec<PageItem<'static>> {
+    let code_of_all = stated_exit_code(introduction, "exit with ").unwrap_or(0);
+    let code_of_last = stated_exit_code(introduction, "exits with ").unwrap_or(code_of_all);
+
+    let block = block.replace(" \\\n", " ");
+    let lines: Vec<&str> = block.trim_end().lines().collect();
+    let mut items = Vec::new();
+    for (index, line) in lines.iter().copied().enumerate() {
+        let is_last = index + 1 == lines.len();
+        let exit_code = if is_last { code_of_last } else { code_of_all };
+        items.push(PageItem::ShellLine(line.to_owned()));
+        items.extend(Command::parse(line, false, exit_code).map(PageItem::Command));
+    }
+    items
+}
+
+/// Returns the commands of a text without fences: those in backticks and those in indented blocks.
+fn prose_commands(text: &str) -> Vec<PageItem<'static>> {
+    let mut items = Vec::new();
+    let mut introduction = "";
+    let mut block = String::new();
+    for line in text.lines() {
+        if line.starts_with("    ") {
+            block.push_str(line);
+            block.push('\n');
+        } else if !line.trim().is_empty() {
+            items.extend(block_commands(introduction, &block));
+            block.clear();
+            introduction = line;
+            for span in line.split('`').skip(1).step_by(2) {
+                items.extend(Command::parse(span, true, 0).map(PageItem::Command));
+            }
+        }
+    }
+    items.extend(block_commands(introduction, &block));
+    items
+}
+
+/// Checks that a line has no comment and no glob. Interactive zsh passes a comment to the program,
+/// and rejects a glob that matches no file.
+fn assert_can_be_pasted(line: &str) {
+    let mut open_quote = None;
+    for character in line.chars() {
+        if open_quote == Some(character) {
+            open_quote = None;
+        } else if open_quote.is_none() {
+            assert!(
+                !matches!(character, '#' | '*' | '?' | '['),
+                "unquoted `{character}` in: {line}"
+            );
+            if matches!(character, '\'' | '"') {
+                open_quote = Some(character);
+            }
+        }
+    }
 }
 
 fn steps(page: &str) -> Vec<PageItem<'_>> {
     let mut steps = Vec::new();
     let mut rest = page;
     while let Some((prose, block)) = rest.split_once("\n```") {
-        steps.extend(commands(prose, false));
+        steps.extend(prose_commands(prose));
         let (language, block) = block.split_once('\n').expect("the block has lines");
         let (content, after) = block.split_once("\n```").expect("the block ends");
         let prose = prose.trim_end();
         if language == "sh" {
-            steps.extend(commands(content, true));
+            let introduction = prose.lines().next_back().unwrap_or("");
+            steps.extend(block_commands(introduction, content));
         } else if language == "text" && !prose.ends_with("-->") {
             let start = page.len() - block.len();
             steps.push(PageItem::Output(start..start + content.len()));
@@ -91,7 +149,7 @@ fn steps(page: &str) -> Vec<PageItem<'_>> {
         }
         rest = after;
     }
-    steps.extend(commands(rest, false));
+    steps.extend(prose_commands(rest));
     steps
 }
 
@@ -162,6 +220,7 @@ impl PageFollower {
             match step {
                 PageItem::File { name, content } => self.lab.write(name, content),
                 PageItem::Command(command) => last_output = self.run(&command).or(last_output),
+                PageItem::ShellLine(_) => {}
                 PageItem::Output(range) => {
                     let output = last_output.as_ref().expect("a command precedes its output");
                     blocks.push((range.clone(), excerpt(output, &text[range])));
@@ -217,12 +276,16 @@ impl PageFollower {
     }
 }
 
-/// Checks the options and built-in scenarios of the commands in `texts`, and returns the number of distinct commands.
+/// Checks the quoting, options and built-in scenarios of the commands in `texts`, and returns the number of distinct commands.
 pub(crate) fn parse_commands(texts: &[String]) -> usize {
     let mut lines = BTreeSet::new();
     for step in texts.iter().flat_map(|text| steps(text)) {
-        if let PageItem::Command(command) = step {
-            lines.insert(command.line);
+        match step {
+            PageItem::Command(command) => {
+                lines.insert(command.line);
+            }
+            PageItem::ShellLine(line) => assert_can_be_pasted(&line),
+            PageItem::File { .. } | PageItem::Output(_) => {}
         }
     }
 
@@ -263,8 +326,16 @@ fn a_wrong_page_fails() {
     let right = "    isrlab show rejoin-wait\n\n```text\n[parameters]\nwait = \"5s\"\n```\n";
     assert!(passes(right));
     assert!(!passes(&right.replace("5s", "6s")));
+
+    let block = "    isrlab list\n    isrlab replay missing.toml\n";
+    assert!(passes(&format!("The last exits with 2:\n\n{block}")));
+    assert!(!passes(&format!("Both exit with 2:\n\n{block}")));
+
     for wrong in [
-        "    isrlab list # exits with 1",
+        "It exits with 1:\n\n    isrlab list",
+        "It exits with 1:\n\n```sh\nisrlab list\n```",
+        "    cargo build # a comment",
+        "```sh\nls *.toml\n```",
         "| `isrlab replay missing.toml` |",
         "Try `isrlab play --no-such-option`.",
         "```sh\nisrlab play \\\n  --seed many\n```",

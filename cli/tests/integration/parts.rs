@@ -2,13 +2,14 @@
 
 use std::io::Write;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::common::{Got, Lab, SMALL};
 
 const REPLAY: &str = "replay s.toml --seeds 10 --profile pre-4485 --profile kafka-4.4 --out out";
 const SWEEP: &str = "sweep s.toml --seeds 20 --vary link.follower.latency=1ms,9ms --out out";
 /// Each profile has two batches.
+#[cfg(unix)]
 const FUZZ: &str = "fuzz f.toml --seeds 200 --no-shrink --out out";
 
 /// Many of its random runs lose records, so the results depend on the corpus.
@@ -41,10 +42,15 @@ fn signal(lab: &Lab, line: &str, name: &str, mut is_due: impl FnMut() -> bool) -
         .unwrap();
     while child.try_wait().unwrap().is_none() {
         if is_due() {
-            let sent = Command::new("kill")
-                .args([name, &child.id().to_string()])
-                .status();
-            assert!(sent.unwrap().success());
+            // Windows has no other signal that a test can send.
+            if name == "-KILL" {
+                child.kill().unwrap();
+            } else {
+                let sent = Command::new("kill")
+                    .args([name, &child.id().to_string()])
+                    .status();
+                assert!(sent.unwrap().success());
+            }
             return Some(Got::of(line.into(), child.wait_with_output().unwrap()));
         }
         std::thread::sleep(Duration::from_millis(1));
@@ -92,6 +98,7 @@ fn assert_continues(lab: &Lab, line: &str, runs_saved: usize, (whole, wanted): &
 }
 
 #[test]
+#[cfg(unix)]
 fn replays_and_sweeps_continue_after_a_signal() {
     // `damaged_parts_are_done_again` kills a replay, and `a_part_with_a_changed_digit_is_done_again` a sweep.
     for line in [REPLAY, SWEEP] {
@@ -107,6 +114,7 @@ fn replays_and_sweeps_continue_after_a_signal() {
 }
 
 #[test]
+#[cfg(unix)]
 #[ignore = "a large search: .ci/full searches"]
 fn a_search_continues_with_its_corpus_after_signals() {
     let (lab, whole) = (lab(), uninterrupted(FUZZ));
@@ -116,7 +124,7 @@ fn a_search_continues_with_its_corpus_after_signals() {
     };
     let runs_saved = || (0..2).filter_map(runs_of).sum::<u64>() as usize;
     let signal_after = |name, delay| {
-        let started = Instant::now();
+        let started = std::time::Instant::now();
         signal(&lab, FUZZ, name, || started.elapsed() > delay)
     };
     // No file shows the progress of a short search. So it advances in short steps, until it is in a second batch.
@@ -218,13 +226,12 @@ fn a_worker_needs_no_files_and_returns_the_local_part() {
     lab.write("times.csv", format!("time_ms\n{times}"));
     let producer = "[[producer]]\nname = 'q'\narrivals = { kind = 'recorded', file = 'times.csv' }";
     lab.write("s.toml", format!("{SMALL}{producer}"));
-    interrupt(
-        &lab,
-        &format!("{SWEEP} --duration 4s --profile kafka-3.9"),
-        "-INT",
-        "out",
-    );
+    let line = format!("{SWEEP} --duration 4s --profile kafka-3.9");
+    interrupt(&lab, &line, "-KILL", "out");
     let file = lab.read("out/parts/2.json");
+    // The finished command writes the plan, and removes the parts.
+    run(&lab, &line).code(0);
+
     let local = file[file.find('{').unwrap()..file.len() - 1].to_owned();
     let mut empty: serde_json::Value = serde_json::from_str(&local).unwrap();
     assert!(empty["finished"].as_array_mut().unwrap().pop().is_some());

@@ -195,7 +195,6 @@ fn a_failed_command_replaces_the_earlier_junit_report() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn an_unwritable_folder_is_an_error_in_a_new_junit_report() {
     for command in [
@@ -205,12 +204,10 @@ fn an_unwritable_folder_is_an_error_in_a_new_junit_report() {
     ] {
         let lab = Lab::new();
         lab.write("s.toml", SMALL);
-        lab.run_line(&format!("isrlab {command} --out /proc/x --junit new.xml"))
+        let path = crate::common::impossible_path();
+        lab.run_line(&format!("isrlab {command} --out {path} --junit new.xml"))
             .code(3);
         let junit = lab.read("new.xml");
-        assert!(
-            junit.contains("<error") && junit.contains("/proc/x"),
-            "{junit}"
-        );
+        assert!(junit.contains("<error") && junit.contains(&path), "{junit}");
     }
 }

@@ -122,8 +122,9 @@ fn a_missing_module_is_explained() {
         .run(&["play", "--export", "site", "--module", "none.wasm"])
         .code(2);
     assert!(
-        got.err
-            .contains("cargo build -p isrlab-playground --target wasm32-unknown-unknown"),
+        got.err.contains(
+            "cargo rustc -p isrlab-playground --crate-type cdylib --target wasm32-unknown-unknown"
+        ),
         "{}",
         got.err
     );

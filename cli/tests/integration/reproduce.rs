@@ -12,6 +12,7 @@ use crate::common::{Got, Lab, unwrapped};
 
 #[test]
 fn bad_input_and_missing_programs_give_no_verdict() {
+    let missing = if cfg!(windows) { "use WSL" } else { "java" };
     for (options, message) in [
         ("nowhere", "expected a release"),
         ("9.9.9", "--profile"),
@@ -28,10 +29,10 @@ fn bad_input_and_missing_programs_give_no_verdict() {
         ),
         (
             "4.4.0 --fixed forgotten-proposal,stale-fetch-offset",
-            "java",
+            missing,
         ),
         ("4.4.0 --repeat 0", "--repeat"),
-        ("4.4.0", "java"),
+        ("4.4.0", missing),
     ] {
         let (lab, line) = (
             Lab::new(),

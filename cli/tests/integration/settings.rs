@@ -590,3 +590,29 @@ fn a_difference_says_why_and_what_resolves_it() {
         .out_has("so no file proves it")
         .out_has("Passed.");
 }
+
+#[test]
+fn the_utf_16_of_windows_powershell_is_read_or_named() {
+    let lab = lab();
+    let utf_16 = |text: &str| -> Vec<u8> {
+        format!("\u{FEFF}{text}\r\n")
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect()
+    };
+    lab.write("file", utf_16("min.insync.replicas=2"));
+    assert_eq!(applied(&lab, "file"), "min.insync.replicas=2");
+
+    lab.write("rule.toml", utf_16("leaves = 'lag > 5'"));
+    lab.run_line("isrlab validate rule.toml")
+        .code(0)
+        .out_has("valid rule");
+
+    lab.write(
+        "a.log",
+        utf_16("[2025-03-04 10:00:00,000] INFO Kafka version: 4.4.0"),
+    );
+    lab.run_line("isrlab logs a.log")
+        .code(2)
+        .err_has("is in UTF-16");
+}

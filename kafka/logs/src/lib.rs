@@ -56,6 +56,9 @@ pub enum Error {
     /// This file is in the format of xz, bzip2 or zip.
     #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
     UnknownCompression(PathBuf),
+    /// This file starts with the byte order mark of UTF-16.
+    #[error("{}: is in UTF-16, as Windows PowerShell writes it for `>`; save it as UTF-8, for example with `Set-Content -Encoding utf8`", .0.display())]
+    Utf16(PathBuf),
 }
 
 /// The content of a set of log files.

@@ -116,6 +116,7 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
             return Err(Error::UnknownCompression(path.to_owned()));
         }
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => return Err(Error::Utf16(path.to_owned())),
         _ => return Ok(Box::new(file)),
     };
 

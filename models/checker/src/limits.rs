@@ -20,7 +20,7 @@ pub struct Limits {
     /// The maximum resident memory of the whole process, in bytes.
     ///
     /// A search also stops when the process uses more than the [free memory](crate::free_memory),
-    /// because its tables grow by doubling. Memory is only measured on Linux.
+    /// because its tables grow by doubling.
     pub max_memory: Option<u64>,
     /// The search stops when another thread or a signal handler sets this flag.
     pub interrupt: Option<Arc<AtomicBool>>,
@@ -34,7 +34,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The time between two calls of [`Limits::reached`] in a search. Each call reads several files.
+    /// The time between two calls of [`Limits::reached`] in a search. Each call asks the system for the memory.
     pub const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
     /// Returns these limits with the time that is left of a timeout that began at `started`.

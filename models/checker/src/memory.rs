@@ -1,11 +1,13 @@
-//! Measures the memory of this process. All sizes are in bytes, and unknown outside Linux.
+//! Measures the memory of this process. All sizes are in bytes.
 //!
-//! A search uses these numbers to stop before it runs out of memory. They come from Linux's files in `/proc`, and from
-//! those of *control groups*, which limit the memory of a container or a service.
+//! A search uses these numbers to stop before it runs out of memory. On Linux, `ulimit` and *control groups* can allow a
+//! process less than the machine has. Control groups limit the memory of a container or a service.
 
 use std::path::Path;
 
-/// The unit of the sizes in `/proc/meminfo` and `/proc/self/status`.
+use sysinfo::{MemoryRefreshKind, ProcessRefreshKind, ProcessesToUpdate, System};
+
+/// The unit of the sizes in `/proc/self/status`.
 const KIBIBYTE: u64 = 1_024;
 
 /// glibc reserves this much address space whenever the heap of a thread grows.
@@ -37,12 +39,12 @@ const CONTROL_GROUPS_V1: ControlGroupFiles = ControlGroupFiles {
     used_prefix: "total_rss ",
 };
 
-/// Returns the bytes that this process can still allocate, or `None` outside Linux.
+/// Returns the bytes that this process can still allocate; `None` if the system does not report them.
 ///
-/// It respects the machine, control groups, `ulimit -v` and `ulimit -d`.
+/// It respects the machine, and on Linux also control groups, `ulimit -v` and `ulimit -d`.
 pub fn free_memory() -> Option<u64> {
     let free = [
-        read_number("/proc/meminfo", "MemAvailable:").map(|kibibytes| kibibytes * KIBIBYTE),
+        free_on_machine(),
         free_in_control_groups(&CONTROL_GROUPS_V2),
         free_in_control_groups(&CONTROL_GROUPS_V1),
         free_under_ulimit("Max address space", "VmSize:"),
@@ -74,25 +76,34 @@ pub fn release_memory() {
     }
 }
 
-/// Returns the bytes of physical memory that this process uses.
+/// Returns the bytes of physical memory that this process uses; `None` if the system does not report them.
 pub(crate) fn resident_memory() -> Option<u64> {
-    process_size("VmRSS:")
+    let process = sysinfo::get_current_pid().ok()?;
+    let only_memory = ProcessRefreshKind::nothing().without_tasks().with_memory();
+
+    let mut system = System::new().ok()?;
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[process]), false, only_memory);
+    Some(system.process(process)?.memory())
 }
 
-/// Returns the size with this name in `/proc/self/status`, in bytes.
-fn process_size(name: &str) -> Option<u64> {
-    Some(read_number("/proc/self/status", name)? * KIBIBYTE)
+/// Returns the bytes that the machine can provide without swapping.
+fn free_on_machine() -> Option<u64> {
+    let mut system = System::new().ok()?;
+    system.refresh_memory_specifics(MemoryRefreshKind::nothing().with_ram());
+    // sysinfo reports 0 for a size that it cannot read.
+    Some(system.available_memory()).filter(|&bytes| bytes > 0)
 }
 
 /// Returns the bytes by which the process's `size` can grow until it reaches `limit`; `None` if it is unlimited.
 fn free_under_ulimit(limit: &str, size: &str) -> Option<u64> {
     let limit = read_number("/proc/self/limits", limit)?;
-    Some(limit.saturating_sub(process_size(size)? + HEAP_RESERVATION))
+    let used = read_number("/proc/self/status", size)? * KIBIBYTE;
+    Some(limit.saturating_sub(used + HEAP_RESERVATION))
 }
 
 /// Returns the least free memory in the control group of this process and its parents.
 ///
-/// The page cache counts as free, because the kernel can drop it.
+/// The page cache counts as free, because the kernel can drop it. sysinfo would count it as used.
 fn free_in_control_groups(files: &ControlGroupFiles) -> Option<u64> {
     let free = |group: &Path| {
         let limit = read_number(group.join(files.limit_file), "")?;

@@ -222,6 +222,7 @@ impl InputFiles {
             return Err(FileError::TooLarge);
         }
 
+        let bytes = crate::read::to_utf8(bytes);
         let text: Arc<str> =
             str::from_utf8(&bytes)
                 .map(Arc::from)

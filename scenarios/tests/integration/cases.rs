@@ -12,6 +12,7 @@ fn files() -> impl Iterator<Item = PathBuf> {
             .read_dir()
             .unwrap()
             .map(|entry| entry.unwrap().path())
+            .filter(|path| !path.ends_with(".DS_Store"))
     };
     entries(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases")).flat_map(entries)
 }

@@ -59,8 +59,7 @@ impl Graph {
     /// Explores all reachable states.
     ///
     /// # Errors
-    /// The limit that stopped the search. The memory limit applies to the whole process, on Linux
-    /// only.
+    /// The limit that stopped the search. The memory limit applies to the whole process.
     pub fn explore(setting: &Setting, budget: &SearchBudget<'_>) -> Result<Graph, StopReason> {
         let mut graph = Graph::start(setting, usize::MAX, budget)?;
         graph.grow(usize::MAX, budget)?;

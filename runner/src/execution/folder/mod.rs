@@ -5,12 +5,13 @@
 //! The subfolder `parts` holds the finished runs of an unfinished command, so that repeating the command resumes it.
 
 mod atomic_file;
+mod lock;
 mod ownership;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
 use ownership::has_broken_stamp;
@@ -103,6 +104,15 @@ pub enum Replace {
     AnyFile,
 }
 
+/// Returns a path with `/` between its parts. Windows accepts that too, and every shell takes it without quotes.
+pub fn with_slashes(path: &Path) -> PathBuf {
+    // A path that starts with `\\?\` or names a server needs its backslashes.
+    match path.to_str() {
+        Some(text) if !text.starts_with(r"\\") => text.replace(MAIN_SEPARATOR, "/").into(),
+        _ => path.to_owned(),
+    }
+}
+
 /// A folder that this process alone writes to.
 #[derive(Debug)]
 pub struct Folder {
@@ -110,7 +120,7 @@ pub struct Folder {
     /// The manifest is saved whenever a file is added, and at the end.
     pub manifest: Manifest,
     replace: Replace,
-    /// The folder's own handle, which holds the lock. `None` if the system cannot open a folder.
+    /// The handle that holds the lock. `None` if the file system has no locks.
     _lock: Option<File>,
 }
 
@@ -129,17 +139,15 @@ impl Folder {
         fs::create_dir_all(path)
             .map_err(|source| RunError::results("create folder", path, source))?;
 
-        // Some systems cannot lock a folder. There, continue without the lock.
-        let lock = File::open(path).ok();
-        if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
+        let Ok(lock) = lock::acquire(path) else {
             return Err(unusable(
                 path,
                 "is being written by another process; wait for it",
             ));
-        }
+        };
 
         let folder = Folder {
-            path: path.to_owned(),
+            path: with_slashes(path),
             manifest,
             replace,
             _lock: lock,
@@ -260,7 +268,7 @@ impl Folder {
 
     /// Returns the path of a file in the folder, without creating or listing it.
     pub fn file(&self, name: &str) -> PathBuf {
-        self.path.join(name)
+        with_slashes(&self.path.join(name))
     }
 
     /// Creates the subfolder for [`Parts`](crate::Parts), and returns its path.

@@ -150,7 +150,7 @@ impl Plan {
     ) -> String {
         let mut command = format!("isrlab {verb}");
         if !self.reference.is_empty() {
-            command += &format!(" {}", quoted(&self.reference));
+            command += &format!(" {}", quoted(&typed_path(&self.reference)));
         }
         if self.scenario.allows_outside_files() {
             command += " --allow-outside-files";
@@ -169,11 +169,11 @@ impl Plan {
         for (option, argument) in layers.filter_map(Layer::option) {
             match option {
                 "--set" => settings.push(argument),
-                _ => command += &options(option, [argument]),
+                _ => command += &options(option, [typed_path(&argument)]),
             }
         }
         settings.extend(cell.into_iter().flat_map(|cell| self.settings(cell)));
-        command += &options("--properties", files);
+        command += &options("--properties", files.iter().map(|file| typed_path(file)));
 
         // Without the ISR rule, its parameters must go too. Those of lag formulas have the same prefix, and stay.
         let is_formula_parameter = |setting: &str| {
@@ -204,10 +204,18 @@ pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> S
     values.map(|value| format!(" {name} {value}")).collect()
 }
 
+/// Returns a path as a command has it, so that it needs no quotes on Windows.
+fn typed_path(path: &str) -> String {
+    crate::folder::with_slashes(path.as_ref())
+        .display()
+        .to_string()
+}
+
 /// Quotes a word for a POSIX shell, if it needs that.
 pub fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    // zsh replaces a word that starts with `=`.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(plain) {
         word.to_owned()
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
