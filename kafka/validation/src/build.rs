@@ -235,7 +235,10 @@ fn patch(given: &Path) -> Result<Vec<PathBuf>> {
     for file in all_files(&root)? {
         let bytes = std::fs::read(&file).map_err(Error::file(&file))?;
         let has = |part: &[u8]| bytes.windows(part.len()).rev().any(|window| window == part);
-        let inner = file.strip_prefix(&root).unwrap_or(&file).to_string_lossy();
+        let inner = file.strip_prefix(&root).unwrap_or(&file);
+        let inner = inner
+            .to_string_lossy()
+            .replace(std::path::MAIN_SEPARATOR, "/");
         if let Some(class) = inner.strip_suffix(".class") {
             // A class file contains its own name, after two bytes with the length.
             let constant = [&(class.len() as u16).to_be_bytes(), class.as_bytes()].concat();

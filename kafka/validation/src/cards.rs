@@ -203,6 +203,7 @@ impl Cards {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

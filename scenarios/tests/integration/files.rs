@@ -191,13 +191,11 @@ fn recordings_outside_the_folder_need_permission() {
     let secret = outer.path().join("secret.csv");
     fs::write(&secret, "password,time\nhunter2,1\n").unwrap();
     let file = inner.join("s.toml");
-    let mut names = vec!["../secret.csv".to_owned(), secret.display().to_string()];
     #[cfg(unix)]
-    {
-        std::os::unix::fs::symlink(&secret, inner.join("link.csv")).unwrap();
-        names.push("link.csv".to_owned());
-    }
-    for name in names {
+    std::os::unix::fs::symlink(&secret, inner.join("link.csv")).unwrap();
+    let link = cfg!(unix).then(|| "link.csv".to_owned());
+    let names = ["../secret.csv".to_owned(), secret.display().to_string()];
+    for name in names.into_iter().chain(link) {
         fs::write(&file, RECORDED.replace("arrivals.csv", &name)).unwrap();
         let refused = message(&file);
         assert!(
