@@ -3,7 +3,7 @@
 //! [`Simulation`] is the entry point. It takes a [`spec::ClusterSpec`] and a seed, reports events to
 //! an [`event::Observer`], and returns a [`summary::RunSummary`]. The same specification and seed
 //! give the same run.
-//! The run should not depend on the platform, but we have tested other platforms than x86-64 Linux only under emulators.
+//! The run should not depend on the platform, and does not on x86-64 Linux or under emulators of Windows and Arm.
 //!
 //! Brokers and the controller are state machines in [`isrlab_protocol`], the crate that holds Kafka's
 //! rules. This crate gives them a clock, a network and faults. Start reading at `world/mod.rs`.

@@ -274,7 +274,7 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     let folder = tempfile::tempdir().expect("a folder");
     let junit = folder.path().join("junit.xml");
     let write = |line: &str| {
-        let (code, ..) = run(&format!("{line} --junit {}", junit.display()));
+        let (code, ..) = run(&format!("{line} --junit '{}'", junit.display()));
         (code, std::fs::read_to_string(&junit).expect("written"))
     };
     let (code, xml) = write(&format!("{SMALL} kip-320"));
@@ -311,7 +311,7 @@ fn every_counterexample_is_written_in_each_format() {
     let folder = tempfile::tempdir().expect("a folder");
     let files = |line: &str| {
         let traces = folder.path().join("new/traces");
-        run(&format!("{line} --out {}", traces.display()));
+        run(&format!("{line} --out '{}'", traces.display()));
         let files = std::fs::read_dir(&traces).expect("created");
         let mut names: Vec<_> = files
             .map(|entry| {

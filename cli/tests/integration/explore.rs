@@ -28,7 +28,7 @@ impl Drop for Server {
 fn serve(line: &str) -> Server {
     let args: Vec<&str> = ["explore"]
         .into_iter()
-        .chain(line.split(' '))
+        .chain(crate::common::split_words(line))
         .chain(["--port", "0"])
         .collect();
     let lab = Lab::new();
@@ -158,7 +158,7 @@ fn the_model_with_the_violation_is_opened_and_named() {
         ["rule.toml", "fresh.toml"].map(|name| lab.path(name).display().to_string());
     for (options, property) in [
         (
-            &*format!("isr --rule {rule} --invariants {fresh} --lag 2"),
+            &*format!("isr --rule '{rule}' --invariants '{fresh}' --lag 2"),
             "fresh",
         ),
         // Its later searches are far too large for a test.

@@ -118,26 +118,6 @@ mod unix {
     }
 
     #[test]
-    fn a_closed_pipe_is_no_error() {
-        let lab = Lab::new();
-        for args in [
-            &["schema"][..],
-            &["show", "kafka-4485-stall"],
-            &["replay", "kafka-4485-stall", "--no-files"],
-        ] {
-            let child = lab
-                .command(args)
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn()
-                .unwrap();
-            let mut child = child;
-            drop(child.stdout.take());
-            wait(child, &args.join(" ")).code(0).err_is("");
-        }
-    }
-
-    #[test]
     fn a_file_that_can_grow_no_further_ends_with_a_whole_row() {
         let lab = Lab::new();
         lab.write("small.toml", SMALL);
@@ -163,20 +143,6 @@ mod unix {
         }
         assert!(lab.json("out/manifest.json")["exit_code"].is_null());
         lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
-    }
-
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn a_folder_that_cannot_be_written_to_is_told_of() {
-        let lab = Lab::new();
-        lab.write("small.toml", SMALL);
-        // Not even the superuser can create a folder in /sys.
-        let got = lab
-            .run(&["replay", "small.toml", "--out", "/sys/out"])
-            .code(3)
-            .out_is("");
-        got.err_has("failed to create folder /sys/out")
-            .err_has("choose another folder with --out");
     }
 }
 
@@ -249,4 +215,38 @@ fn a_run_in_which_nothing_happens_is_no_success() {
             .json()["exit_code"],
         4
     );
+}
+
+#[test]
+fn a_closed_pipe_is_no_error() {
+    let lab = Lab::new();
+    for args in [
+        &["schema"][..],
+        &["show", "kafka-4485-stall"],
+        &["replay", "kafka-4485-stall", "--no-files"],
+    ] {
+        let mut child = lab
+            .command(args)
+            .stdout(std::process::Stdio::piped())
+            .stderr(std::process::Stdio::piped())
+            .spawn()
+            .unwrap();
+        drop(child.stdout.take());
+        Got::of(args.join(" "), child.wait_with_output().unwrap())
+            .code(0)
+            .err_is("");
+    }
+}
+
+#[test]
+fn a_folder_that_cannot_be_written_to_is_told_of() {
+    let lab = Lab::new();
+    lab.write("small.toml", SMALL);
+    let path = impossible_path();
+    let got = lab
+        .run(&["replay", "small.toml", "--out", &path])
+        .code(3)
+        .out_is("");
+    got.err_has(&format!("failed to create folder {path}"))
+        .err_has("choose another folder with --out");
 }

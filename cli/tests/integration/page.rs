@@ -113,6 +113,11 @@ fn prose_commands(text: &str) -> Vec<PageItem<'static>> {
 /// Checks that a line has no comment and no glob. Interactive zsh passes a comment to the program,
 /// and rejects a glob that matches no file.
 fn assert_can_be_pasted(line: &str) {
+    // A loop over files has a pattern on purpose.
+    if line.trim_start().starts_with("for ") {
+        return;
+    }
+
     let mut open_quote = None;
     for character in line.chars() {
         if open_quote == Some(character) {

@@ -148,18 +148,20 @@ fn a_killed_command_leaves_no_older_junit_report() {
     }
 }
 
-#[cfg(unix)]
 #[test]
 fn no_output_replaces_an_input() {
     let lab = Lab::new();
     lab.write("s.toml", SMALL);
-    std::os::unix::fs::symlink("s.toml", lab.path("link.toml")).unwrap();
+    // Windows lets only an administrator create a link, so use another spelling there.
+    let link = if cfg!(unix) { "link.toml" } else { "S.TOML" };
+    #[cfg(unix)]
+    std::os::unix::fs::symlink("s.toml", lab.path(link)).unwrap();
     for line in [
         "replay s.toml --junit s.toml",
-        "replay link.toml --junit new/../s.toml",
+        &format!("replay {link} --junit new/../s.toml"),
         "sweep broker-killed --properties s.toml --junit s.toml",
         "fuzz --invariants s.toml --out .",
-        "trace s.toml --out link.toml",
+        &format!("trace s.toml --out {link}"),
         "check isr --rule s.toml --save s.toml",
         "logs s.toml --out .",
     ] {

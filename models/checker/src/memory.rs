@@ -90,8 +90,10 @@ pub(crate) fn resident_memory() -> Option<u64> {
 fn free_on_machine() -> Option<u64> {
     let mut system = System::new().ok()?;
     system.refresh_memory_specifics(MemoryRefreshKind::nothing().with_ram());
-    // sysinfo reports 0 for a size that it cannot read.
-    Some(system.available_memory()).filter(|&bytes| bytes > 0)
+
+    // On macOS, `available_memory` includes the pages that programs use. The total is 0 if sysinfo cannot read it.
+    let total = system.total_memory();
+    (total > 0).then(|| total.saturating_sub(system.used_memory()))
 }
 
 /// Returns the bytes by which the process's `size` can grow until it reaches `limit`; `None` if it is unlimited.

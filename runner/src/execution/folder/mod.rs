@@ -9,6 +9,7 @@ mod lock;
 mod ownership;
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
@@ -160,10 +161,8 @@ impl Folder {
     /// Removes temporary files, the files in an earlier manifest, and the parts of another plan.
     fn remove_earlier_results(&self) -> Result<(), RunError> {
         let path = self.path();
-        let entries = fs::read_dir(path).map_err(RunError::io("list", path))?;
-        let names = entries
-            .flatten()
-            .map(|entry| entry.file_name().to_string_lossy().into_owned());
+        let names = names_in(path).map_err(RunError::io("list", path))?;
+        let names = names.map(|name| name.to_string_lossy().into_owned());
         let (mut stale, others): (Vec<_>, Vec<_>) =
             names.partition(|name| name.starts_with(TEMPORARY_PREFIX));
 
@@ -230,13 +229,10 @@ impl Folder {
             return false;
         }
 
-        let Ok(entries) = fs::read_dir(&path) else {
+        let Ok(mut names) = names_in(&path) else {
             return path.is_file();
         };
-        entries
-            .flatten()
-            .map(|entry| entry.file_name())
-            .any(|name| earlier.exit_code.is_some() || !is_part_name(&name.to_string_lossy()))
+        names.any(|name| earlier.exit_code.is_some() || !is_part_name(&name.to_string_lossy()))
     }
 
     /// Refuses to replace the `earlier` results if [`Replace::SameResults`] protects them.
@@ -359,6 +355,14 @@ pub(crate) fn digest(bytes: &[u8]) -> String {
     format!("{:x}", Sha256::digest(bytes))
 }
 
+/// Returns the names in a folder, without the hidden file that the Finder of macOS leaves in each folder that it shows.
+fn names_in(folder: &Path) -> io::Result<impl Iterator<Item = OsString>> {
+    let entries = fs::read_dir(folder)?.flatten();
+    Ok(entries
+        .map(|entry| entry.file_name())
+        .filter(|name| name != ".DS_Store"))
+}
+
 /// Removes a file, if it exists.
 fn remove(file: &Path) -> Result<(), RunError> {
     // A read-only file system would also refuse to remove a missing file.
@@ -421,8 +425,9 @@ fn tree_checksum(path: &Path) -> Result<Option<u32>, RunError> {
         };
     }
 
-    let entries = fs::read_dir(path).map_err(RunError::io("list", path))?;
-    let mut names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
+    let mut names: Vec<_> = names_in(path)
+        .map_err(RunError::io("list", path))?
+        .collect();
     names.sort();
 
     let mut hasher = crc32fast::Hasher::new();
@@ -497,6 +502,8 @@ mod tests {
     #[test]
     fn a_folder_has_one_writer() {
         let folder = tempfile::tempdir().unwrap();
+        // The folder is empty for a user of macOS.
+        fs::write(folder.path().join(".DS_Store"), "").unwrap();
         let first = claim(folder.path()).unwrap();
         let second = claim(folder.path()).unwrap_err().to_string();
         assert!(second.contains("another process"), "{second}");

@@ -150,7 +150,7 @@ impl Plan {
     ) -> String {
         let mut command = format!("isrlab {verb}");
         if !self.reference.is_empty() {
-            command += &format!(" {}", quoted(&typed_path(&self.reference)));
+            command += &format!(" {}", quoted(&self.reference));
         }
         if self.scenario.allows_outside_files() {
             command += " --allow-outside-files";
