@@ -37,7 +37,7 @@ pub(crate) struct OutputOptions {
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     pub format: Format,
-    /// Hide progress, and print the result only if a check failed or is undecided
+    /// Hide progress, and print nothing if every check has the mark ✓
     #[arg(long, short)]
     pub quiet: bool,
     /// Print the details too, such as further tables, each guarantee by name, and the steps to a violation

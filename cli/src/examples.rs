@@ -154,7 +154,13 @@ fn shrink_one(plan: &Plan, example: &Example, display: &Display) -> Option<Shrun
     let shrunk = example.scenario(plan).and_then(|scenario| {
         let profile = &scenario.profiles()[0];
         let finding = example.finding_in_text(plan);
-        shrink(&scenario, profile, &finding, interrupt::control())
+        shrink(
+            &scenario,
+            &plan.scenario,
+            profile,
+            &finding,
+            interrupt::control(),
+        )
     });
     if interrupt::is_caught() {
         return None;

@@ -67,7 +67,7 @@ impl OutputOptions {
         let outcome = Outcome::of(&checks);
         let code = outcome.exit_code();
         let text = match self.format {
-            Format::Text if self.quiet && outcome.is_pass() => String::new(),
+            Format::Text if self.quiet && !outcome.needs_attention() => String::new(),
             Format::Text if self.verbose => document.verbose_text(),
             Format::Text => document.text(),
             Format::Json => {

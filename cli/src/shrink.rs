@@ -69,7 +69,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     }
 
     let shrunk = with_progress(!args.quiet, |control| {
-        shrink::shrink(&scenario, &profile, &finding, control)
+        shrink::shrink(&scenario, &scenario, &profile, &finding, control)
     })?;
     let violations = if args.expect {
         Violations::Expected

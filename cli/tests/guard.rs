@@ -231,6 +231,9 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     // --strict changes no run, only the effect of its checks. So one replay gives both exit codes.
     assert_eq!(exit_code(&checks, Strictness::Strict), strict.code);
     let code = exit_code(&checks, Strictness::Lenient);
+    if entry.group == "library" {
+        no_harm_is_uncovered(&checks)?;
+    }
     if must_pass {
         if code != 0 {
             return Err(format!("isrlab replay {path} exits with {code}").into());
@@ -252,6 +255,16 @@ fn exit_code(checks: &[CheckTotal], strictness: Strictness) -> i32 {
     let judge = |total: &CheckTotal| CheckTotal::new(total.check.clone(), strictness);
     let totals: Vec<_> = checks.iter().map(judge).collect();
     Outcome::of(&totals).exit_code() as i32
+}
+
+/// Fails on a warning about harm. A library scenario states its trouble as an expectation, or users learn to ignore `!`.
+fn no_harm_is_uncovered(checks: &[CheckTotal]) -> Result<(), Failed> {
+    for CheckTotal { check, profile, .. } in checks {
+        if check.kind == CheckKind::UncoveredHarm {
+            return Err(format!("no expectation covers {} under {profile}", check.name).into());
+        }
+    }
+    Ok(())
 }
 
 /// Fails on an untested expectation, which leaves the exit code at 0. If a case has expectations, each of its profiles

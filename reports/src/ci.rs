@@ -86,7 +86,10 @@ fn message(total: &CheckTotal) -> String {
     if let Some(seed) = total.seed {
         message += &format!(" (seed {seed})");
     }
-    for (label, text) in advice(&total.check) {
+    for (label, text) in advice(&total.check)
+        .into_iter()
+        .filter(|(label, _)| !label.is_detail())
+    {
         message += &format!("; {} {text}", label.name());
     }
     message

@@ -7,7 +7,10 @@
 //!         held in all 6 seeds that were repeated with that
 //! ```
 
-use isrlab_runner::{Check, Explanation, Remedy, RunDifference, SeedSample, Status, page_of};
+use isrlab_runner::{
+    BestAttempt, Check, Explanation, Price, Remedy, RunDifference, SeedSample, Statistic, Status,
+    page_of,
+};
 use isrlab_scenarios::{SettingValue, Untried};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
@@ -36,8 +39,10 @@ pub(crate) enum Label {
     Also,
     /// A change that helps.
     Try,
-    /// A change that did not help in every run, or that has a price.
+    /// A change that did not help in every run, or that does too much harm.
     Tried,
+    /// Experiments that found nothing, in a line that names no setting.
+    TriedInVain,
     /// A setting that no experiment has changed.
     Untried,
     /// The command that shows the failure.
@@ -53,10 +58,15 @@ impl Label {
             Label::Why => "why",
             Label::Also => "also",
             Label::Try => "try",
-            Label::Tried => "tried",
+            Label::Tried | Label::TriedInVain => "tried",
             Label::Untried => "untried",
             Label::Repeat => "repeat",
         }
+    }
+
+    /// Whether the terminal shows the line only with `--verbose`, because the user cannot act on it.
+    pub(crate) fn is_detail(self) -> bool {
+        matches!(self, Label::TriedInVain | Label::Untried)
     }
 }
 
@@ -81,10 +91,16 @@ pub(crate) fn advice(check: &Check) -> Vec<(Label, String)> {
             .iter()
             .map(|sample| (Label::When, failure_rate(sample))),
     );
-    lines.extend(without_remedy(explanation).map(|text| (Label::Tried, text)));
+    lines.extend(
+        explanation
+            .best_attempt
+            .iter()
+            .map(|attempt| (Label::Tried, best_attempt(attempt))),
+    );
+    lines.extend(without_remedy(explanation));
     if explanation.needs_more_failures {
         let text = "other seeds, but too few failed to tell whether a setting is the cause";
-        lines.push((Label::Tried, text.to_owned()));
+        lines.push((Label::TriedInVain, text.to_owned()));
     }
     lines.extend(untried(&explanation.untried).map(|text| (Label::Untried, text)));
     if explanation.has_left_out {
@@ -102,8 +118,12 @@ fn failure_rate(sample: &SeedSample) -> String {
         count(sample.runs_failed),
         count(sample.runs)
     );
+    let added = match sample.runs_added {
+        0 => String::new(),
+        runs => format!("; isrlab added {} of these seeds", count(runs)),
+    };
     let Some(spread) = &sample.spread else {
-        return format!("in {share} ({seeds})");
+        return format!("in {share} ({seeds}){added}");
     };
 
     let median = wording::measured_value(&spread.median);
@@ -113,13 +133,13 @@ fn failure_rate(sample: &SeedSample) -> String {
     } else {
         ""
     };
-    format!("in {share} ({seeds}: median {bound}{median}, worst {bound}{worst})")
+    format!("in {share} ({seeds}: median {bound}{median}, worst {bound}{worst}){added}")
 }
 
 /// Lists the settings that were not tried, with one text for each reason.
 fn untried(settings: &[Untried]) -> impl Iterator<Item = String> {
     const RISK: &str = "that could lose, refuse, skip or reorder records";
-    const KEPT: &str = "a repetition keeps the duration and the version";
+    const KEPT: &str = "a repetition keeps the duration, the bugs of Kafka, and the library and version of each client";
 
     let by_reason = settings.iter().map(|setting| match setting {
         Untried::Unsafe(key) => (("resetting", RISK), key),
@@ -158,6 +178,7 @@ fn remedy(remedy: &Remedy) -> (Label, String) {
         let names = listed(remedy.breaks.iter().map(|name| format!("\"{name}\"")));
         text += &format!(", but the change breaks {names}");
     }
+    text += &price(&remedy.price);
 
     let label = if remedy.is_advice() {
         Label::Try
@@ -165,6 +186,43 @@ fn remedy(remedy: &Remedy) -> (Label, String) {
         Label::Tried
     };
     (label, text)
+}
+
+/// Describes the change that helped most, with the values before and after it.
+fn best_attempt(attempt: &BestAttempt) -> String {
+    let bound = if attempt.before.is_lower_bound {
+        "at least "
+    } else {
+        ""
+    };
+    format!(
+        "{}: that changed the median from {bound}{} to {} in {}, which was not enough for every seed{}",
+        describe(&attempt.change),
+        wording::measured_value(&attempt.before),
+        wording::measured_value(&attempt.after),
+        counted(attempt.runs, "run"),
+        price(&attempt.price)
+    )
+}
+
+/// States the harm that a change adds, in a sentence that continues its line; empty if it adds none.
+fn price(price: &Price) -> String {
+    let increases = price.increases.iter().map(|increase| {
+        let statistic = Statistic::Metric(increase.metric);
+        let [before, after] =
+            [increase.before, increase.after].map(|value| wording::measured(statistic, value));
+        format!(
+            "\"{}\" rose from {before} to {after}",
+            wording::label(statistic)
+        )
+    });
+    let fewer_copies = price
+        .lowers_min_isr
+        .then(|| "Kafka then guarantees fewer copies of a record".to_owned());
+    match listed(increases.chain(fewer_copies)) {
+        harms if harms.is_empty() => harms,
+        harms => format!(". But {harms}."),
+    }
 }
 
 /// Names a change. For a setting, it also says where each value comes from.
@@ -175,7 +233,16 @@ fn describe(change: &RunDifference) -> String {
             from,
             to,
             is_lowered,
+            is_property,
         } => {
+            // Kafka accepts no unit in a properties file.
+            let value = |key: &str, setting: &SettingValue| {
+                if *is_property {
+                    setting.text.clone()
+                } else {
+                    value(key, setting)
+                }
+            };
             let yours = format!("{} ({})", value(key, from), origin(from));
             match to {
                 Some(to) if *is_lowered => format!("{key}={} instead of {yours}", to.text),
@@ -225,16 +292,25 @@ fn value(key: &str, value: &SettingValue) -> String {
 }
 
 /// Lists the changes that were tried in vain; `None` if there was nothing to try.
-fn without_remedy(explanation: &Explanation) -> Option<String> {
+fn without_remedy(explanation: &Explanation) -> Option<(Label, String)> {
+    let best = explanation
+        .best_attempt
+        .as_ref()
+        .map(|attempt| &attempt.change);
     let mut keys = Vec::new();
+    let mut lowered = Vec::new();
     let mut others = Vec::new();
-    for change in &explanation.fails_with {
+    for change in explanation
+        .fails_with
+        .iter()
+        .filter(|&change| Some(change) != best)
+    {
         match change {
             RunDifference::Setting {
                 key,
                 is_lowered: true,
                 ..
-            } => others.push(format!("lowering {key}")),
+            } => lowered.push(format!("lowering {key}")),
             RunDifference::Setting { key, .. } | RunDifference::WithoutOverride { key, .. } => {
                 keys.push(key)
             }
@@ -259,12 +335,18 @@ fn without_remedy(explanation: &Explanation) -> Option<String> {
             counted(keys.len(), "setting")
         )]
     };
-    tried.extend(others.into_iter().dedup());
+    // Beside the best attempt, or beside the rule or defect that `why` names, the others say nothing more.
+    let names_setting = (1..=NAMED_MAX).contains(&keys.len()) || !lowered.is_empty();
+    let label = if names_setting && best.is_none() && others.is_empty() {
+        Label::Tried
+    } else {
+        Label::TriedInVain
+    };
+    tried.extend(lowered.into_iter().chain(others).dedup());
 
-    (!tried.is_empty()).then(|| {
-        format!(
-            "{}, but the check did not hold in every repetition",
-            listed(&tried)
-        )
-    })
+    let text = format!(
+        "{}, but the check did not hold in every repetition",
+        listed(&tried)
+    );
+    (!tried.is_empty()).then_some((label, text))
 }

@@ -10,18 +10,19 @@ use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::ConfidenceInterval;
 use isrlab_runner::{Check, CheckKind, Measurement, Policy, Side, Statistic, Status, Violation};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::{MetricUnit, OverSeeds};
 
 use itertools::Itertools;
 
 use crate::human;
 
-/// Returns the label of a metric, or else its name.
+/// Returns the name in reports of a metric or a share of runs.
 pub(crate) fn label(statistic: Statistic) -> &'static str {
-    statistic
-        .metric()
-        .and_then(|metric| metric.label)
-        .unwrap_or(statistic.name())
+    match statistic {
+        Statistic::Metric(id) => id.metric().label,
+        Statistic::Share(share) => share.label,
+    }
 }
 
 /// Returns `count`, `ms`, `1/s`, or `share` for a share of runs.
@@ -42,9 +43,11 @@ pub(crate) fn doc(statistic: Statistic) -> String {
 
 /// Whether several seeds are shown by their maximum, and not by their mean.
 pub(crate) fn is_maximum(statistic: Statistic) -> bool {
+    // A loss is often rare, so its mean would hide the run that matters.
+    const LOSSES: [MetricId; 2] = [MetricId::RecordsLost, MetricId::RecordsReadThenLost];
     statistic
         .metric()
-        .is_some_and(|metric| metric.over_seeds == OverSeeds::Max)
+        .is_some_and(|metric| metric.over_seeds == OverSeeds::Max || LOSSES.contains(&metric.id))
 }
 
 /// Formats a value of a metric.
@@ -138,7 +141,7 @@ pub(crate) fn measurement(measurement: &Measurement, sentence: &str, among: Amon
         Side::Upper if *value == 0.0 => "",
         Side::Upper => "at most ",
         Side::Lower => "at least ",
-        Side::Both => "closest to a limit at ",
+        Side::Both => "",
     };
     let number = measured_value(measurement);
 
@@ -167,13 +170,14 @@ pub(crate) fn with_margin(statistic: Statistic, mean: f64, margin: f64) -> Strin
     })
 }
 
-/// Formats a mean whose interval reaches from 0 to `high`: `1.5 s (0 to 3.3 s)`.
+/// Formats a mean whose interval reaches from 0 to `high`: `1.5 s (true mean < 3.3 s)`.
+/// Readers would take `0 to 3.3 s` for the range of the seeds.
 pub(crate) fn with_upper_end(statistic: Statistic, mean: f64, high: f64) -> String {
     rounded(
         statistic,
         [mean, high],
         high - mean,
-        |[mean, high], unit| format!("{mean}{unit} (0 to {high}{unit})"),
+        |[mean, high], unit| format!("{mean}{unit} (true mean < {high}{unit})"),
     )
 }
 

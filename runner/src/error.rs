@@ -56,17 +56,13 @@ impl RunError {
         }
     }
 
-    /// Creates an I/O error for a write to the result folder, with advice if the disk is full or
-    /// the folder is not writable.
+    /// Creates an I/O error for a write to the result folder, with advice.
     pub fn results(action: &'static str, path: &Path, source: io::Error) -> Self {
         let advice = match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                 "; free some space, or choose another folder with --out, and run the command again"
             }
-            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-                "; choose another folder with --out"
-            }
-            _ => "",
+            _ => "; choose another folder with --out",
         };
         RunError::Io {
             action,

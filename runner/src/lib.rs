@@ -32,7 +32,9 @@ pub use verdicts::check::{
     RunDigest, Side, Status, Strictness, Violation,
 };
 pub use verdicts::check_id::{CheckId, CheckKind, Fact};
-pub use verdicts::explanation::{Explanation, Remedy, RunDifference, SeedSample, Spread, page_of};
+pub use verdicts::explanation::{
+    BestAttempt, Explanation, Increase, Price, Remedy, RunDifference, SeedSample, Spread, page_of,
+};
 pub use verdicts::finding::Finding;
 pub use verdicts::gate::Gate;
 pub use verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};

@@ -78,6 +78,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "reassigned-below-min-isr",
             "kafka-14359",
             "kafka-19996",
+            "produce-stall",
         ],
     ),
     (
@@ -117,7 +118,6 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "kafka-14144",
             "kafka-14154",
             "kafka-16452",
-            "produce-stall",
             "kafka-13173",
             "kafka-12996",
             "kafka-14704",

@@ -26,6 +26,9 @@ const SETTINGS: &str = "settings";
 /// The default of `offsets.topic.replication.factor`.
 const INTERNAL_REPLICATION_FACTOR: u32 = 3;
 
+/// The keys that select the code of a client.
+const CLIENT_KEYS: [&str; 2] = ["client.library", "client.version"];
+
 /// The sections with the settings of brokers, topics and clients.
 const SECTIONS: [&str; 7] = [
     SETTINGS,
@@ -56,6 +59,8 @@ pub struct Reversal {
     pub from: SettingValue,
     /// The value in `scenario`; `None` if the key is absent there, and its default is not a single known value.
     pub to: Option<SettingValue>,
+    /// Whether `from` is in a file of `--properties`. `to` is then written as Kafka accepts it there.
+    pub is_property: bool,
     /// Where the value in `scenario` comes from.
     pub kind: ReversalKind,
     /// The changed scenario.
@@ -85,7 +90,8 @@ pub enum Untried {
     Unrelated(String),
     /// The scenario is invalid with its earlier value.
     Needed(String),
-    /// It sets the duration, or the bugs of Kafka. A repetition keeps the first, and the second have their own experiment.
+    /// It sets the duration, or a client's library or version, which a repetition keeps. Or it sets the bugs of Kafka,
+    /// which have their own experiment.
     Kept(String),
 }
 
@@ -94,6 +100,7 @@ struct Reversals<'a> {
     profile: &'a Profile,
     key: String,
     from: SettingValue,
+    is_property: bool,
     /// The user's cluster, and then that of each reversal.
     clusters: Vec<ClusterSpec>,
     found: Vec<Reversal>,
@@ -106,6 +113,7 @@ impl<'a> Reversals<'a> {
             profile,
             key,
             from,
+            is_property: false,
             clusters: own.cluster_spec(profile).into_iter().collect(),
             found: Vec::new(),
             untried: None,
@@ -135,10 +143,15 @@ impl<'a> Reversals<'a> {
             return;
         }
 
+        let mut to = to(&cluster);
+        if let Some(to) = to.as_mut().filter(|_| self.is_property) {
+            to.text = as_property(&self.key, &to.text);
+        }
         self.found.push(Reversal {
             key: self.key.clone(),
             from: self.from.clone(),
-            to: to(&cluster),
+            to,
+            is_property: self.is_property,
             kind,
             scenario: scenario.clone(),
         });
@@ -253,6 +266,11 @@ impl Scenario {
         profile: &Profile,
     ) -> Vec<Result<Reversal, Untried>> {
         let paths: Vec<_> = entries.iter().map(|entry| entry.path.clone()).collect();
+        // Another client changes many settings and rules at once, so it names no cause.
+        if CLIENT_KEYS.iter().any(|key| paths[0].key.ends_with(key)) {
+            return vec![Err(Untried::Kept(display_key(&paths)))];
+        }
+
         let places = entries
             .iter()
             .filter_map(|entry| entry.value.place.as_deref());
@@ -266,6 +284,7 @@ impl Scenario {
             .ok()
             .filter(|_| paths[0].key == MIN_ISR);
         let mut reversals = Reversals::new(self, profile, display_key(&paths), from);
+        reversals.is_property = self.layers()[entries[0].layer].is_from_settings_file();
 
         let mut current = self.clone();
         while !entries.is_empty() {
@@ -589,5 +608,13 @@ fn text_of(key: &str, value: &Value) -> String {
     match value {
         Value::String(text) if !key.ends_with(".ms") => text.clone(),
         _ => property_value(key, value),
+    }
+}
+
+/// Returns a value as Kafka accepts it in a properties file, without a unit.
+fn as_property(key: &str, text: &str) -> String {
+    match text {
+        "unlimited" => i64::MAX.to_string(),
+        _ => property_value(key, &text.into()),
     }
 }

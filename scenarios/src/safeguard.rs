@@ -72,8 +72,13 @@ impl Safeguard {
         self.levels(first) != self.levels(second)
     }
 
+    /// Whether this setting is weaker anywhere in the `changed` cluster, which has the same clients and partitions.
+    pub fn is_lowered(self, own: &ClusterSpec, changed: &ClusterSpec) -> bool {
+        zip(self.levels(own), self.levels(changed)).any(|(old, new)| new < old)
+    }
+
     /// Whether the `changed` cluster protects records in each way as well as the user's `own`.
-    pub(crate) fn all_kept(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
+    pub fn all_kept(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
         Self::ALL.into_iter().all(|safeguard| {
             let safe_level = match safeguard {
                 Self::MinIsr => SAFE_MIN_ISR.into(),

@@ -1,6 +1,7 @@
 //! Wording for error messages: "did you mean" suggestions, lists and excerpts.
 
 use isrlab_sim::summary::Metric;
+use isrlab_sim::summary::metric::Prominence;
 use itertools::Itertools;
 
 /// The advice for a rule file that asks for state or rates.
@@ -26,7 +27,7 @@ const METRIC_BYTES_MIN: usize = 4;
 const SCORE_THRESHOLD: f64 = 0.85;
 /// The score of a metric whose name contains the text.
 const SCORE_IN_NAME: f64 = 1.0;
-/// The score of a metric whose label contains the text. These metrics come first.
+/// The score of a main metric whose label contains the text. These metrics come first.
 const SCORE_IN_LABEL: f64 = 2.0;
 
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it, or has its words in another order.
@@ -125,21 +126,25 @@ pub(crate) fn labelled_metrics<'a>(
     names: impl Iterator<Item = &'a str>,
 ) -> Option<String> {
     let words = format!(" {} ", word.to_lowercase().replace('_', " "));
-    let has_word = |name: &&str| {
-        let label = Metric::find(name).and_then(|metric| metric.label);
-        label.is_some_and(|label| format!(" {} ", label.to_lowercase()).contains(&words))
-    };
-    let near: Vec<_> = names.filter(has_word).take(METRICS_MAX).collect();
-    (!near.is_empty()).then(|| format!("did you mean {}?", quoted_list(&near)))
+    let has_word = |metric: &&Metric| format!(" {} ", metric.label.to_lowercase()).contains(&words);
+
+    let mut metrics: Vec<_> = names.filter_map(Metric::find).filter(has_word).collect();
+    let most_prominent = metrics.iter().map(|metric| metric.prominence).min()?;
+    metrics.retain(|metric| metric.prominence == most_prominent);
+    metrics.truncate(METRICS_MAX);
+
+    let near: Vec<_> = metrics.iter().map(|metric| metric.name).collect();
+    Some(format!("did you mean {}?", quoted_list(&near)))
 }
 
 /// Suggests up to three known metrics for an unknown name. It also searches their labels in tables.
 pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> String {
     let similarity = |metric: &str| {
-        let label = Metric::find(metric).and_then(|found| found.label);
-        if label.is_some_and(|label| label.to_lowercase().contains(&name.to_lowercase())) {
+        let labelled = Metric::find(metric)
+            .filter(|found| found.label.to_lowercase().contains(&name.to_lowercase()));
+        if labelled.is_some_and(|found| found.prominence == Prominence::Main) {
             SCORE_IN_LABEL
-        } else if metric.contains(name) {
+        } else if labelled.is_some() || metric.contains(name) {
             SCORE_IN_NAME
         } else {
             strsim::jaro_winkler(name, metric)

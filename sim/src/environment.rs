@@ -276,6 +276,8 @@ impl NodeEffects<'_> {
                     .add_timestamps(timestamps.topic_of(partition), None, &stats);
             }
             (NodeEvent::Process(_, BrokerChangeKind::Started), _) => {
+                self.machine().restarts.push(now);
+
                 // After a power loss, the peers only now learn that their connections are gone.
                 for (connection, reset) in self.machine().resets.take().unwrap_or_default() {
                     self.respond(connection, reset, now);

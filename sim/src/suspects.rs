@@ -15,6 +15,10 @@ pub(crate) enum Clue {
     Node(Symptom),
     /// The controller elected a replica that a reassignment had removed while it was in the ELR.
     ElectedRemovedReplica,
+    /// The controller elected a replica that had joined the ISR by a request from before its unclean stop.
+    ElectedAfterStaleProposal,
+    /// A leader used the fetch of a replica that a reassignment had removed.
+    CountedRemovedReplica,
     /// A change of `min.insync.replicas` cleared an ELR that the partition later needed.
     ElrCleared,
     /// An unclean election passed over a replica that the ELR lacked, because partition 0 has too few replicas.
@@ -75,11 +79,15 @@ pub(crate) fn suspect(clue: impl Into<Clue>, defects: Defects) -> Option<Defect>
         Node(UnfencedQuery { lacks_epoch: true, .. }) if has(Kafka7415) => Kafka7415,
         Node(UnfencedQuery { rule: EpochEnd, is_epoch_query: true, .. }) => Kafka6361,
         Node(UnfencedQuery { .. } | SkippedTruncation | CountedUnfencedFetch) => Kafka7395,
+        Node(AppendedFromOldEpoch) => Kafka7395,
+        Node(RaisedHighWatermarkWhileDiverged) => Kafka14704,
         Node(UnfencedDivergence) => Kip320FirstTry,
         Node(FetchedWithoutLastEpoch) => Kafka15510,
         Node(FollowedAcrossMissedEpoch) => Kafka7164,
 
         Node(JoinedBelowEpochStart) => Kafka7128,
+        CountedRemovedReplica => if_present(Kafka1097)?,
+        ElectedAfterStaleProposal => if_present(Kafka14139)?,
         Node(CountedDivergedFetch) => Kafka13141,
         Node(KeptFetchOffsets) => StaleFetchOffset,
         Node(CommittedUnregistered) => UnregisteredLeader,

@@ -62,7 +62,7 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
     await expectLayout(page, view);
     await expectCharts(page, 2);
     await expect(page.locator(".verdict.good .headline")).toHaveText(
-      "Passed, with 1 warning. The scenario showed KAFKA-4485.",
+      "Passed: the scenario showed KAFKA-4485.",
     );
     await expect(page.locator(".checks li").first()).toContainText("(stays-in-isr)");
   }

@@ -91,15 +91,17 @@ fn a_failure_without_a_cause_has_the_share_and_the_spread_of_its_seeds() {
 #[test]
 #[ignore = "50 runs: .ci/full searches"]
 fn a_rare_failure_says_that_too_few_seeds_failed() {
-    replay("marginal-loss-5.toml --seed 4")
+    replay("marginal-loss-5.toml --seed 4 --verbose")
         .code(1)
         .out_has("when in 3 of 50 seeds")
+        .out_has("isrlab added 49 of these seeds")
         .out_has("too few failed to tell whether a setting is the cause");
 }
 
 #[test]
 fn no_remedy_deletes_skips_or_reorders_records() {
-    replay("retention.toml")
+    replay("retention.toml").out_lacks("untried");
+    replay("retention.toml --verbose")
         .code(1)
         .out_has("untried resetting min.insync.replicas and topic.orders.retention.bytes, because")
         .out_lacks(" try ");
@@ -129,8 +131,9 @@ fn no_remedy_deletes_skips_or_reorders_records() {
     ] {
         lab.write("s.toml", format!("{cluster}\n{tables}"));
         let explanation = explanation(&lab, "replay s.toml --no-files");
-        assert_eq!(
-            explanation["untried"][0]["unsafe"], untried,
+        let all = explanation["untried"].as_array().unwrap();
+        assert!(
+            all.iter().any(|setting| setting["unsafe"] == untried),
             "{explanation}"
         );
     }
@@ -139,7 +142,7 @@ fn no_remedy_deletes_skips_or_reorders_records() {
 #[test]
 fn no_remedy_lets_retention_delete_earlier() {
     let options = "--set topic.orders.retention.bytes=20MB --set topic.orders.segment.bytes=1GB";
-    replay(&format!("retention.toml {options}"))
+    replay(&format!("retention.toml {options} --verbose"))
         .code(1)
         .out_has("untried another value of topic.orders.segment.bytes")
         .out_lacks(" try ");
@@ -157,7 +160,7 @@ fn a_change_that_drops_records_or_prevents_a_fault_is_no_advice() {
              fault = [{ name = 'f', kind = 'crash', broker = 1, at = '5s', restart.after = '20s' }]
              expect = [{ that = 'limit', holds = 'records_delayed == 0 || records_failed > 0' }]",
             "producer.p.delivery.timeout.ms=60s",
-            "records_failed == 0",
+            "But \"records failed\" rose from 0 to",
         ),
         (
             "producer = [{ name = 'p', rate = '2/s' }]
@@ -167,12 +170,12 @@ fn a_change_that_drops_records_or_prevents_a_fault_is_no_advice() {
              ]
              expect = [{ that = 'limit', holds = 'unavailable_ms_max <= 5s' }]",
             "replica.lag.time.max.ms=2s",
-            "the fault f happens",
+            "but the change breaks \"the fault f happens\"",
         ),
     ] {
         lab.write("s.toml", format!("{cluster}\n{tables}"));
         run_in(&lab, &format!("replay s.toml --no-files --set {option}"))
-            .out_has(&format!("but the change breaks \"{broken}\""))
+            .out_has(broken)
             .out_lacks(" try ");
     }
 }
@@ -354,4 +357,97 @@ fn a_property_without_a_counted_premise_has_no_premise_states() {
     };
     assert_eq!(states("isr-contains-leader"), "");
     assert_ne!(states("committed-is-kept"), "");
+}
+
+#[test]
+fn a_change_that_fails_more_records_in_every_seed_is_no_remedy() {
+    replay("drops-more.toml")
+        .code(1)
+        .out_has("But \"records failed\" rose from")
+        .out_lacks(" try ");
+}
+
+#[test]
+fn a_remedy_states_its_price() {
+    replay("lower-min-isr.toml --set producer.app.rate=2/s")
+        .out_has("try min.insync.replicas=2 instead of 3")
+        .out_has("But Kafka then guarantees fewer copies of a record.");
+    replay("hidden-price.toml")
+        .out_has("try follower.replication.throttled.rate=unlimited")
+        .out_has("But \"longest outage\" rose from");
+}
+
+#[test]
+#[ignore = "heavy runs: .ci/full searches"]
+fn more_losses_in_only_some_seeds_do_not_reject_a_remedy() {
+    replay("good-remedy.toml").out_has("try broker.session.timeout.ms=9s");
+}
+
+#[test]
+fn no_remedy_replaces_a_client() {
+    let lab = lab();
+    let failing = lab
+        .read("orders.toml")
+        .replace("records_lost", "records_offered");
+    lab.write(
+        "s.toml",
+        failing.replace("no loss", "limit").replace("120s", "1s"),
+    );
+    for (key, value) in [("client.library", "librdkafka"), ("client.version", "2.8")] {
+        let option = format!("--set producer.app.{key}={value}");
+        let explanation = explanation(&lab, &format!("replay s.toml --no-files {option}"));
+        assert_eq!(
+            explanation["untried"][0]["kept"],
+            format!("producer.app.{key}"),
+            "{explanation}"
+        );
+    }
+}
+
+#[test]
+fn without_a_remedy_the_change_that_helped_most_is_named() {
+    // A few seeds exceed the limit with the default too.
+    replay("cause-unnamed.toml")
+        .code(1)
+        .out_has("tried broker.session.timeout.ms=9s (the default) instead of 30s")
+        .out_has("that changed the median from 3")
+        .out_lacks(" try ");
+
+    // Both timeouts must change, so each alone gains almost nothing.
+    replay("two-causes.toml")
+        .code(1)
+        .out_lacks(" tried ")
+        .out_lacks(" try ");
+}
+
+#[test]
+fn a_throttle_above_the_other_one_is_not_called_the_main_bottleneck() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '30s'\nbrokers = 2\nsettings.follower.replication.throttled.rate = '700kB/s'
+        topic = [{ name = 't', replicas = [1], size = '10MB', record.bytes = 10000 }]
+        producer = [{ name = 'p', rate = '1/s' }]
+        fault = [{ name = 'f', kind = 'reassignment', add = 2, at = '1s' }]";
+    lab.write("s.toml", scenario);
+    let replay = "isrlab replay s.toml --no-files --set replica.fetch.max.bytes=5MB --set leader.replication.throttled.rate";
+    let claim = "main bottleneck was the follower throttle";
+    lab.run_line(&format!("{replay}=7MB/s")).out_has(claim);
+    lab.run_line(&format!("{replay}=600kB/s")).out_lacks(claim);
+}
+
+#[test]
+fn a_minimised_example_keeps_the_safeguards_of_the_user() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '40s'\nbrokers = 2
+        settings = { min.insync.replicas = 2, unclean.leader.election.enable = true, num.replica.fetchers = 2 }
+        topic = [{ name = 't', replicas = [1, 2] }]
+        producer = [{ name = 'p', rate = '1/s', acks = 1 }]
+        fault = [{ name = 'cut', kind = 'partition', from = 1, to = [2, 'controller'], at = '2s', for = '20s' }]";
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab shrink s.toml --out small.toml")
+        .code(0);
+    let small = lab.read("small.toml");
+    assert!(
+        small.contains("min.insync.replicas") && !small.contains("num.replica.fetchers"),
+        "{small}"
+    );
 }

@@ -36,8 +36,8 @@ fn explanations(results: &Value) -> Vec<&Value> {
 #[test]
 fn a_setting_is_named_with_its_place_in_each_format() {
     let lab = lab();
-    let remedy = "broker.session.timeout.ms=9s (the default) \
-        instead of 45s (from long-session.properties:1)";
+    let remedy = "broker.session.timeout.ms=9000 (the default) \
+        instead of 45000 (from long-session.properties:1)";
     let replay = "isrlab replay mine.toml --properties long-session.properties --strict";
 
     for seeds in [1, 3] {
@@ -63,6 +63,7 @@ fn a_setting_is_named_with_its_place_in_each_format() {
             "key": "broker.session.timeout.ms",
             "from": { "text": "45000", "place": "long-session.properties:1" },
             "to": { "text": "9000", "place": null },
+            "is_property": true,
         })
     );
 }
@@ -112,7 +113,7 @@ fn a_setting_of_several_clients_is_changed_for_all() {
     lab.run_line("isrlab replay mine.toml --no-files --properties client")
         .code(1)
         .out_has(
-            "try producer.delivery.timeout.ms=120s (the default) instead of 2s (from client:2)",
+            "try producer.delivery.timeout.ms=120000 (the default) instead of 2000 (from client:2)",
         );
 }
 
@@ -124,7 +125,7 @@ fn a_change_that_breaks_something_else_says_so() {
     lab.write("mine.toml", lab.read("mine.toml") + expectation);
     lab.run_line("isrlab replay mine.toml --no-files --properties long-session.properties")
         .code(1)
-        .out_has("tried broker.session.timeout.ms=9s")
+        .out_has("tried broker.session.timeout.ms=9000")
         .out_has("but the change breaks \"failover is slow\"");
 }
 
@@ -279,7 +280,7 @@ fn an_offer_that_needs_a_longer_run_has_its_duration() {
 }
 
 #[test]
-fn a_setting_that_changes_the_named_one_is_tried() {
+fn an_old_client_is_explained_by_its_default_and_not_replaced() {
     let lab = lab();
     edit(
         &lab,
@@ -289,7 +290,8 @@ fn a_setting_that_changes_the_named_one_is_tried() {
     );
     lab.run_line("isrlab replay keyless.toml --seed 3 --strict --no-files")
         .code(1)
-        .out_has("try the default of producer.app.client.version")
+        .out_has("acks=1 allows that")
+        .out_lacks("client.version")
         .out_lacks("batch.size");
 }
 
@@ -343,7 +345,7 @@ fn a_search_of_kafka_without_the_elr_can_allow_kip_966_but_not_a_risky_setting()
         .out_has("had a violation that you allow, and so did not test your expectations");
     lab.run_line(&format!("{allowing} --set min.insync.replicas=1"))
         .code(1)
-        .out_has("✗ no acknowledged record is lost");
+        .out_has("also the expectation \"no acknowledged record is lost\" failed");
 }
 
 #[test]
@@ -390,9 +392,11 @@ fn ignored_sequence_errors_are_named_even_if_nothing_fails() {
         "--set fixed=expired-first-attempt",
         "--set producer.client.version=3.5",
     ] {
-        lab.run_line(&format!("{replay} {options}"))
-            .out_has("121.50 s")
-            .out_lacks("expired-first-attempt");
+        let result = lab.run_line(&format!("{replay} {options}"));
+        let result = result.out_has("121.50 s");
+        // The second line names the fixes that are applied.
+        let mut findings = result.out.lines().skip(2);
+        assert!(findings.all(|line| !line.contains("expired-first-attempt")));
     }
 }
 
@@ -452,21 +456,6 @@ fn the_earlier_value_of_a_topic_can_have_another_name_in_the_brokers() {
     lab.run_line("isrlab replay mine.toml --no-files --set message.max.bytes=2000000")
         .code(1)
         .out_has("try topic.orders.max.message.bytes=2000000 (from --set)");
-}
-
-#[test]
-fn the_version_of_a_client_is_a_setting() {
-    let lab = lab();
-    edit(
-        &lab,
-        "mine.toml",
-        "acks = \"all\"",
-        "client.version = '2.0'",
-    );
-    edit(&lab, "mine.toml", "records_lost", "records_failed");
-    lab.run_line("isrlab replay mine.toml --no-files --duration 120s")
-        .code(1)
-        .out_has("try the default of producer.app.client.version instead of 2.0 (from");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The text of `replay`, `sweep` and `list`, with and without `--verbose`.
 
-use crate::common::{Got, Lab, unwrapped};
+use crate::common::{Got, Lab};
 
 /// Returns a folder with `s.toml`, which has three brokers, one partition, a producer and `more`.
 fn lab_with(more: &str) -> Lab {
@@ -65,14 +65,11 @@ fn the_list_begins_with_the_tickets_and_has_one_line_for_each_scenario() {
 
 #[test]
 fn isr_shrinks_does_not_count_removals_by_the_controller() {
-    let got = lab_with(CRASH).run_line("isrlab replay s.toml --verbose");
-    let (table, zeros) = got.out.split_once("Always 0:").unwrap();
-    assert!(
-        unwrapped(table).contains("ISR removals 1")
-            && unwrapped(zeros).contains("ISR shrinks by leaders"),
-        "{}",
-        got.shown()
-    );
+    let lab = lab_with(CRASH);
+    lab.run_line("isrlab replay s.toml --out o");
+    let run = &lab.rows("o/summary.csv")[0];
+    assert_eq!(run["isr_shrinks"], "1");
+    assert_eq!(run["isr_shrinks_by_leader"], "0");
 }
 
 #[test]
@@ -225,7 +222,7 @@ fn a_pass_warns_of_what_its_scenario_does_not_expect() {
             "Passed, with 1 warning.",
         ),
         (
-            "acks-one-loses",
+            "acks-one-loses --duration 50s",
             "Passed, with 1 warning. The scenario showed the expected loss.",
         ),
         ("plain.toml", "Passed, with 1 warning."),

@@ -104,16 +104,12 @@ fn completions_know_every_verb() {
 #[test]
 fn what_show_prints_replays_quietly_and_without_files() {
     let lab = Lab::new();
-    let text = lab
-        .run(&["show", "kafka-4485-stall"])
-        .code(0)
-        .err_is("")
-        .out;
+    let text = lab.run(&["show", "healthy"]).code(0).err_is("").out;
     lab.write("mine.toml", text);
     lab.run(&["validate", "mine.toml"])
         .code(0)
-        .out_has("mine.toml: valid scenario: KAFKA-4485");
-    lab.run(&["replay", "mine.toml", "--quiet", "--no-files"])
+        .out_has("mine.toml: valid scenario: healthy");
+    lab.run_line("isrlab replay mine.toml --profile post-4485 --quiet --no-files")
         .code(0)
         .out_is("")
         .err_is("");

@@ -88,7 +88,7 @@ fn the_effects_of_one_cause_share_an_entry() {
     let got = Lab::new()
         .run_line(search)
         .out_has("Failed: 2 findings, which are bugs of Kafka")
-        .out_has("why acks=0 allows that (cause: KAFKA-1211)")
+        .out_has("With acks=0, Kafka promises nothing for these records.")
         .out_has("also acknowledged records were lost, which acks=1 allows (committed-is-kept), in 1 run");
     assert_eq!(got.out.matches("\n    why ").count(), 6);
 }
@@ -200,7 +200,7 @@ fn an_allowed_loss_fails_only_with_strict() {
         .out_lacks("--allow acks=1");
     lab.run_line(&format!("{search} --strict --allow acks=1"))
         .code(0)
-        .out_has("! acknowledged records were lost, which is allowed");
+        .out_has("! acknowledged records were lost, which is allowed by --allow");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::common::{Got, Lab, total};
+use crate::common::{Got, Lab};
 
 fn lab() -> Lab {
     Lab::with_files_of("cli/tests/inputs")
@@ -63,6 +63,46 @@ fn a_fault_that_happened_in_one_seed_has_happened() {
     .code(3)
     .out_has("the fault \"pause\" never happened")
     .out_has("of 4 seeds in 1 combination.");
+}
+
+#[test]
+fn the_rows_of_the_summary_are_incomplete_only_if_no_seed_had_the_fault() {
+    let lab = lab();
+    write_scenario(&lab, OCCASIONAL_PAUSE);
+    lab.run_line(
+        "isrlab sweep s.toml --seeds 4 --vary fault.down.restart.after=6s,3s --strict --out out",
+    )
+    .code(3);
+
+    let rows = lab.rows("out/summary.csv");
+    let is_incomplete = rows.iter().map(|row| row["outcome"] == "incomplete");
+    assert_eq!(
+        is_incomplete.collect::<Vec<_>>(),
+        [[true; 4], [false; 4]].concat()
+    );
+}
+
+#[test]
+fn a_fault_slows_a_stopped_broker_only_if_that_starts_in_time() {
+    let lab = lab();
+    for keys in [
+        "kind = 'slow-disk', extra = '10ms'",
+        "kind = 'slow-network', network.bandwidth = '1MB'",
+        "kind = 'link-delay', extra = '10ms'",
+    ] {
+        // The broker is down from 1 s to 4 s.
+        for (length, code) in [("1s", 3), ("3s", 0)] {
+            let faults = format!(
+                "fault = [{{ name = 'down', kind = 'crash', broker = 1, at = '1s', restart.after = '3s' }},
+                    {{ name = 'slow', {keys}, broker = 1, at = '2s', for = '{length}' }}]"
+            );
+            write_scenario(&lab, &faults);
+            let got = replay(&lab, "s.toml").code(code);
+            if code == 3 {
+                got.out_has("the broker was not running");
+            }
+        }
+    }
 }
 
 #[test]
@@ -475,21 +515,6 @@ fn an_election_that_two_lines_report_is_counted_once() {
     lab.write("both.log", lab.read("controller.log") + change);
     lab.run_line("isrlab logs both.log")
         .out_has("4 (from the ELR) 2 orders-0 and orders-1");
-}
-
-#[test]
-fn advice_quotes_the_client_version_as_it_was_written() {
-    let lab = lab();
-    let got = replay(
-        &lab,
-        "client-version.toml --set producer.app.client.version=2.8 --format json",
-    );
-    let results = got.code(1).json();
-    let explanation = &total(&results, "committed-is-kept")["check"]["explanation"];
-    assert_eq!(
-        explanation["holds_with"][0]["change"]["setting"]["from"]["text"],
-        "2.8"
-    );
 }
 
 #[test]

@@ -70,7 +70,7 @@ fn monotone_is_tested_under_a_steady_load() {
     run("replay mirror-under-load.toml")
         .code(0)
         .out_has("rose, as did the backlog")
-        .out_has("not promised after a restart");
+        .out_has("no violation: the property monotone is not promised after a restart");
 
     // This run ends before the crash.
     run("replay mirror-under-load.toml --duration 40s --require monotone --require rise-is-real")

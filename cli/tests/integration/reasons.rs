@@ -173,10 +173,12 @@ fn a_rule_is_not_blamed_if_its_base_fails_too() {
         "leaves = \"lag > 0\"\ncheck.period = \"100ms\"",
     );
     let command = "isrlab replay kafka-4485 --rule eager.toml --profile pre-4485+eager \
-                   --duration 25s --no-files";
+                   --duration 25s --no-files --verbose";
     lab.run_line(command)
         .code(1)
         .out_has("tried removing the rule eager and")
         .out_has("but the check did not hold in every repetition")
+        .out_has("suspect the rule eager first")
+        .out_lacks("new bug")
         .out_lacks("The cause is the rule");
 }

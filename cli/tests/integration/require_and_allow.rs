@@ -146,6 +146,9 @@ fn a_folder_repeats_the_options_and_is_not_reused_with_others() {
 #[test]
 fn a_shrunk_scenario_fails_although_its_source_allows_that() {
     let lab = lab("'small'");
+    lab.run_line("isrlab replay c.toml --no-files")
+        .code(0)
+        .out_has("which is allowed by the scenario's key allow");
     lab.run_line("isrlab shrink c.toml --out s.toml").code(0);
     lab.run_line("isrlab replay s.toml --no-files").code(1);
 }

@@ -36,6 +36,111 @@ fn replays_have_the_stored_form() {
             ("replay mine.toml --duration 12s --no-files", 0),
             ("replay behind-sum.toml --duration 50s --no-files", 0),
             ("replay removed-replica-elected --no-files", 0),
+            ("replay loss.toml --quiet --no-files", 0),
+            (
+                "replay mine.toml --set defects=KAFKA-13173 --set fixed=cleared-elr --no-files",
+                0,
+            ),
+        ],
+    );
+}
+
+#[test]
+fn a_bug_is_named_before_the_setting_that_excuses_it() {
+    assert_stored(
+        "bug-and-setting.txt",
+        &[("replay kafka-6361 --no-files", 0)],
+    );
+}
+
+#[test]
+fn a_pass_hides_no_harm() {
+    assert_stored(
+        "harm.txt",
+        &[
+            ("replay offline.toml --strict --no-files", 0),
+            ("replay short-retention.toml --strict --no-files", 0),
+            ("replay two-sites.toml --strict --no-files", 0),
+            ("replay no-value.toml --strict --no-files", 0),
+        ],
+    );
+}
+
+#[test]
+fn records_expire_unread_even_if_the_consumer_never_fetches_again() {
+    let lab = Lab::with_files_of(FOLDER);
+    let cluster = "title = 't'\nduration = '20s'\nbrokers = 1\nopen.ended = true
+        settings = { log.retention.check.interval.ms = 1000 }
+        topic = [{ name = 'events', replicas = [1], retention.ms = 1000 }]
+        producer = [{ name = 'app', records = 100, arrivals = { kind = 'recorded', times = ['5s'] } }]
+        expect = [{ that = 'all is read', holds = 'records_expired_unread == 0' }]";
+    let cut_off = "consumer = [{ name = 'c' }]
+        fault = [{ name = 'cut', kind = 'partition', from = ['c'], to = [1], at = '2s', for = '1h' }]";
+
+    lab.write("s.toml", format!("{cluster}\n{cut_off}"));
+    run_in(&lab, "replay s.toml --no-files")
+        .code(1)
+        .out_has("records_expired_unread = 100");
+
+    lab.write("s.toml", cluster);
+    run_in(&lab, "replay s.toml --no-files --strict").code(3);
+}
+
+#[test]
+fn an_expectation_covers_a_missing_leader_or_unread_records() {
+    let lab = Lab::with_files_of(FOLDER);
+    for (file, holds) in [
+        ("offline.toml", "leaderless_at_end == 2"),
+        ("offline.toml", "leaderless_ms_max >= 40s"),
+        ("short-retention.toml", "records_expired_unread == 100"),
+    ] {
+        let text = lab.read(file);
+        let cluster = text.split("expect = ").next().unwrap();
+        let expect = format!("expect = [{{ that = 'known', holds = '{holds}' }}]");
+        lab.write("s.toml", format!("{cluster}{expect}"));
+        run_in(&lab, "replay s.toml --strict --no-files")
+            .code(0)
+            .out_lacks("warning");
+    }
+}
+
+#[test]
+fn retention_is_an_event_and_harms_only_a_consumer_that_wanted_the_records() {
+    let lab = Lab::with_files_of(FOLDER);
+    run_in(
+        &lab,
+        "replay short-retention.toml --set consumer.late.auto.offset.reset=latest --out o",
+    )
+    .code(0)
+    .out_lacks("warning");
+
+    let events = lab.rows("o/events.csv");
+    let deletions = events.iter().filter(|row| row["event"] == "retention");
+    let records: Vec<_> = deletions.map(|row| &row["records"]).collect();
+    assert_eq!(records, ["100"]);
+}
+
+#[test]
+fn a_late_share_group_misses_the_records_that_retention_has_deleted() {
+    let lab = Lab::with_files_of(FOLDER);
+    let text = lab.read("short-retention.toml");
+    let text = text.replace("consumer = [", "share-group = [");
+    lab.write("s.toml", text.replace("auto.offset", "share.auto.offset"));
+    run_in(&lab, "replay s.toml --no-files")
+        .code(0)
+        .out_has("! share groups never completed 100 records");
+}
+
+#[test]
+fn a_search_counts_each_loss_once_and_never_as_a_pass() {
+    assert_stored(
+        "search-losses.txt",
+        &[
+            ("fuzz one-disk.toml --strict --seeds 1 --no-shrink", 1),
+            (
+                "fuzz mine.toml --set producer.acks=1 --seeds 1 --no-shrink",
+                0,
+            ),
         ],
     );
 }
@@ -162,7 +267,7 @@ fn the_value_of_several_seeds_is_the_closest_to_the_limit() {
         .out_has(&format!("at most {max:.2} s (limit: 60 s)"))
         .out_has(&format!("at least {min:.2} s (lower limit: 0 s)"))
         .out_has(&format!(
-            "closest to a limit at {min:.2} s (expected: 1 s to 60 s)"
+            "unavailable_ms_max = {min:.2} s (expected: 1 s to 60 s)"
         ));
 }
 
@@ -294,6 +399,33 @@ fn the_report_and_json_have_the_verdict_the_notes_and_all_digits() {
     let check = &crate::common::total(&json, "no outage lasts longer than 15 s")["check"];
     assert_eq!(check["measurement"]["value"], 19.137510587);
     assert!(lab.read("o/checks.csv").contains("19.137510587 s"));
+}
+
+#[test]
+fn a_pass_with_warnings_has_a_yellow_banner() {
+    let lab = Lab::with_files_of(FOLDER);
+    lab.run_line("isrlab replay loss.toml --profile kafka-4.4 --out o")
+        .code(0);
+    let banner = r#"<div class="verdict unsure"><p class="headline">Passed, with"#;
+    assert!(lab.read("o/report.html").contains(banner));
+}
+
+#[test]
+fn the_largest_loss_of_all_seeds_is_shown_and_repeated() {
+    let lab = Lab::with_files_of(FOLDER);
+    let got = lab.run_line("isrlab replay loss.toml --seed 9 --seeds 4 --strict --out o");
+    let runs = lab.rows("o/summary.csv");
+    let losses = runs
+        .iter()
+        .filter(|run| run["profile"] == "kafka-4.4")
+        .map(|run| (run["records_lost"].parse::<u64>().unwrap(), &run["seed"]));
+    let (lost, seed) = losses.max().unwrap();
+    assert_ne!(seed, "9");
+
+    got.code(1)
+        .out_has(&format!("kafka-4.4 {lost} "))
+        .out_has(&format!("kafka-4.4: {lost} records in orders-0"))
+        .out_has(&format!("--seed {seed} --strict --verbose"));
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn first_finding(text: &str) -> (Scenario, Finding) {
 fn shrunk(text: &str) -> Shrunk {
     let (scenario, finding) = first_finding(text);
     let profile = &scenario.profiles()[0];
-    let shrunk = shrink(&scenario, profile, &finding, Control::default()).unwrap();
+    let shrunk = shrink(&scenario, &scenario, profile, &finding, Control::default()).unwrap();
     let text = shrunk.scenario.source_text();
     let reloaded = Scenario::parse(text, "shrunk").unwrap();
     assert!(
@@ -151,7 +151,7 @@ fn an_interrupt_returns_the_best_so_far() {
         stop: &stop,
         progress: &|progress| stop.store(progress.runs_done >= 25, Ordering::Relaxed),
     };
-    let result = shrink(&scenario, profile, &finding, control).unwrap();
+    let result = shrink(&scenario, &scenario, profile, &finding, control).unwrap();
     assert_eq!(
         (result.runs, result.is_complete, result.other_seeds),
         (25, false, None)

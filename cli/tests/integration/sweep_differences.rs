@@ -31,7 +31,7 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
         .out_has("12 combinations, 4 seeds each (kafka-4.4 ignores rule.fast, so it runs once for all values)")
         .out_has("profile rule.fast 1.5 s")
         .out_has("kafka-4.4 any ! 6.0 ± 1.2 s")
-        .out_has("1 s ! 307 ms (0 to 1,286 ms)")
+        .out_has("1 s ! 307 ms (true mean < 1,286 ms)")
         .out_has("Clear differences from kafka-4.4, paired by seed: 6 of 9");
     assert!(!got.out.contains('?'), "{}", got.out);
     assert_eq!(lab.rows("o/summary.csv").len(), 48);

@@ -42,6 +42,18 @@ fn without_plot_the_metrics_that_differ_are_shown() {
 }
 
 #[test]
+fn the_metric_of_the_terminal_is_also_plotted() {
+    let lab = Lab::new();
+    let command = "isrlab sweep kafka-4485 --profile pre-4485 --vary link.follower.latency=2ms,5ms \
+                   --vary producer.p.rate=500/s,2000/s --duration 60s --seeds 1 --out o";
+    lab.run_line(command)
+        .out_has("ISR removals (isr_shrinks):")
+        .err_has("to keep the distribution, change link.follower.latency.median");
+    assert!(lab.path("o/heat-map-isr_shrinks.svg").exists());
+    assert!(lab.rows("o/map.csv")[0].contains_key("isr_shrinks"));
+}
+
+#[test]
 fn with_a_fault_the_map_of_regions_must_be_asked_for() {
     let command = "isrlab sweep s.toml --seeds 1 --vary fault.gc.for=1s,20s \
                    --vary link.follower.latency=1ms,2ms --out out";

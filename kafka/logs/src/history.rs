@@ -23,7 +23,7 @@ use itertools::Itertools;
 use serde::Serialize;
 
 use super::controller::{self, BulkChange, ControllerGap};
-use super::input::Entry;
+use super::input::{Entry, LogInput};
 use super::line::{Author, LogEvent, LoggedProposal, NO_LEADER, Offsets, State};
 use super::scan::{Ids, Name};
 
@@ -515,9 +515,9 @@ impl<'a> BrokerLines<'a> {
         kind: BrokerChangeKind,
         entry: &'a Entry,
     ) -> Option<LoggedBrokerChange> {
-        use BrokerChangeKind::{Fenced, ShuttingDown, Stopped};
+        use BrokerChangeKind::{Fenced, Halted, ShuttingDown, StartFailed, Stopped};
 
-        if matches!(kind, Fenced | ShuttingDown | Stopped) {
+        if matches!(kind, Fenced | Halted | ShuttingDown | StartFailed | Stopped) {
             self.down_ms.insert(broker, entry.time());
         }
 
@@ -541,8 +541,9 @@ impl<'a> BrokerLines<'a> {
 
 // In the methods below, the argument `index` is the position of a partition in `LoggedHistory::partitions`.
 impl LoggedHistory {
-    /// Builds the history from `entries`, which must be sorted by time.
-    pub(super) fn of(entries: &[Entry]) -> Self {
+    /// Builds the history from the entries of `input`, which must be sorted by time.
+    pub(super) fn of(input: &LogInput) -> Self {
+        let entries = &input.entries;
         let outcomes = outcomes(entries);
         let mut history = LoggedHistory {
             controller_gaps: controller::gaps(entries),
@@ -573,6 +574,11 @@ impl LoggedHistory {
                 }
                 &LogEvent::Broker(broker, kind) => {
                     let change = broker_lines.add(broker, kind, entry);
+                    history.brokers.extend(change);
+                }
+                &LogEvent::Writer(kind) => {
+                    let writer = input.only_writer(entry.file);
+                    let change = writer.and_then(|broker| broker_lines.add(broker, kind, entry));
                     history.brokers.extend(change);
                 }
                 LogEvent::Version(version) => {

@@ -917,9 +917,9 @@ mod tests {
                  @5,000] INFO [Partition t-0 broker=1] ISR updated to 1 and version updated to 9"
             );
             let log = log.replace('@', "[2026-03-01 00:01:0");
-            let mut entries = read(&[("a.log", log.as_bytes())]).unwrap().entries;
-            crate::history::correct_skew(&mut entries);
-            let history = crate::LoggedHistory::of(&entries);
+            let mut input = read(&[("a.log", log.as_bytes())]).unwrap();
+            crate::history::correct_skew(&mut input.entries);
+            let history = crate::LoggedHistory::of(&input);
             let changes: Vec<_> = history
                 .changes
                 .iter()

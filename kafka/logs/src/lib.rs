@@ -81,7 +81,7 @@ impl Logs {
         history::name_topics(&mut input.entries);
         history::correct_skew(&mut input.entries);
         Ok(Logs {
-            history: LoggedHistory::of(&input.entries),
+            history: LoggedHistory::of(&input),
             truncations: truncation::truncations(&input),
             input,
         })

@@ -29,6 +29,8 @@ pub(crate) enum LogEvent {
     LeaderUnavailable(Name),
     /// The broker with this id starts, stops, or is fenced or unfenced.
     Broker(i32, BrokerChangeKind),
+    /// Like [`Self::Broker`], for the broker that wrote the file. The line does not name it.
+    Writer(BrokerChangeKind),
     /// The version of Kafka, such as `3.9.1`.
     Version(String),
     /// A voter, and the active controller that it knows, or [`NO_LEADER`].
@@ -585,6 +587,15 @@ pub(crate) fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>
             .into_iter()
             .collect::<Vec<_>>(),
     )
+}
+
+/// The broker that writes the line enters the state `kind`. `LogManager` logs its halt without a broker id.
+pub(crate) fn own_change(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>> {
+    let event = match writer(line) {
+        Some(broker) => LogEvent::Broker(broker, kind),
+        None => LogEvent::Writer(kind),
+    };
+    Some(vec![event])
 }
 
 /// A broker with ZooKeeper logs `[KafkaServer id=2] started`. Other components log the same word after their prefix.

@@ -58,6 +58,15 @@ const EVENTS: &[(&str, Parser)] = &[
         broker(text, ShuttingDown)
     }),
     ("shut down completed", |text| broker(text, Stopped)),
+    ("Fatal error during broker startup", |text| {
+        line::own_change(text, StartFailed)
+    }),
+    ("Fatal error during KafkaServer startup", |text| {
+        line::own_change(text, StartFailed)
+    }),
+    ("Shutdown broker because ", |text| {
+        line::own_change(text, Halted)
+    }),
     // The KRaft controller.
     ("Rejecting AlterPartition request from", line::rejected),
     (" has altered ISR for ", line::isr_altered),

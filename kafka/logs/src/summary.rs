@@ -63,7 +63,7 @@ pub struct Repeated {
     /// The time from the first removal to the last.
     pub period: Option<Period>,
     /// The shortest and the longest time between two removals that took effect, in milliseconds.
-    /// `None` unless two of them have a known time.
+    /// `None` unless there are several, and each has a known time.
     pub interval_ms: Option<(i64, i64)>,
     /// All changes of this replica, including its returns.
     pub counts: ReplicaCounts,
@@ -207,12 +207,16 @@ fn left_repeatedly(history: &LoggedHistory, rows: &[Row<'_>]) -> Vec<Repeated> {
         let without_effect = removals().count() - applied;
 
         if applied > 1 || without_effect > 1 {
-            let times_ms = removals()
+            // One unknown time can hide an interval of any length.
+            let times_ms: Option<Vec<i64>> = removals()
                 .filter(|row| row.is_removal())
-                .map(|row| row.change.exact_time());
+                .map(|row| row.change.exact_time())
+                .collect();
             let intervals_ms = times_ms
+                .into_iter()
+                .flatten()
                 .tuple_windows()
-                .filter_map(|(earlier, later)| Some(later? - earlier?));
+                .map(|(earlier, later)| later - earlier);
             repeated.push(Repeated {
                 interval_ms: intervals_ms.minmax().into_option(),
                 partition: history.partitions[partition].name.clone(),

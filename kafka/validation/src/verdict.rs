@@ -499,11 +499,10 @@ mod tests {
         strictness: Strictness,
         change: impl Fn(&mut RealRun, PartitionViolation),
     ) -> u8 {
-        let text = Scenario::from_library("forgotten-proposal")
-            .unwrap()
-            .source_text()
-            .to_owned()
-            + tables;
+        // The last expectation limits the waits, which a `clean_run` does not measure.
+        let scenario = Scenario::from_library("forgotten-proposal").unwrap();
+        let (text, _) = scenario.source_text().rsplit_once("[[expect]]").unwrap();
+        let text = text.to_owned() + tables;
         let cell = Plan::replay(Scenario::parse(&text, "t").unwrap(), "t")
             .prepare(0)
             .unwrap();

@@ -64,7 +64,12 @@ impl Document {
             out += &section_text(section, verbosity);
         }
         out += &paragraph(sentences(&self.caveats));
-        out += &paragraph(self.checks.iter().map(entry_text).collect());
+        out += &paragraph(
+            self.checks
+                .iter()
+                .map(|entry| entry_text(entry, verbosity))
+                .collect(),
+        );
 
         if let Some(verdict) = &self.verdict {
             let mut line = verdict.to_string();
@@ -84,9 +89,13 @@ impl Document {
 }
 
 /// Renders a check and its labelled lines. A command is not wrapped, so that the reader can copy it.
-fn entry_text(entry: &Entry) -> String {
+fn entry_text(entry: &Entry, verbosity: Verbosity) -> String {
     let mut out = wrap(&entry.mark.before(&entry.text), 0, 2);
     for (label, text) in &entry.lines {
+        if label.is_detail() && matches!(verbosity, Verbosity::Brief) {
+            continue;
+        }
+
         let indent = " ".repeat(LINE_INDENT);
         let start = format!("    {:1$}", label.name(), LINE_INDENT - 4);
         let options = Options::new(WIDTH)

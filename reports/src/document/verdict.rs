@@ -121,16 +121,17 @@ impl Headline {
 
     /// Returns `Passed`, `Failed` or `Incomplete`.
     pub fn word(&self) -> &'static str {
-        match self.mark() {
+        match self.outcome.into() {
             Mark::Failed => "Failed",
             Mark::Inconclusive => "Incomplete",
             _ => "Passed",
         }
     }
 
-    /// Returns the mark that has the colour of [`word`](Self::word). A pass with warnings is still a pass.
+    /// Returns the mark that has the colour of [`word`](Self::word). An expected violation is no warning.
     pub fn mark(&self) -> Mark {
         match self.outcome.into() {
+            Mark::Ok | Mark::Warning if self.warnings > 0 => Mark::Warning,
             Mark::Warning => Mark::Ok,
             mark => mark,
         }
@@ -140,7 +141,7 @@ impl Headline {
 impl fmt::Display for Headline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.word())?;
-        let has_warnings = self.warnings > 0 && self.mark() == Mark::Ok;
+        let has_warnings = self.mark() == Mark::Warning;
         if has_warnings {
             write!(f, ", with {}", counted(self.warnings, "warning"))?;
         }

@@ -4,7 +4,7 @@
 
 use isrlab_logs::Logs;
 use isrlab_protocol::node::BrokerChangeKind::{
-    self, Fenced, Paused, Registered, Resumed, Started, Stopped, Unfenced,
+    self, Fenced, Halted, Paused, Registered, Resumed, Started, Stopped, Unfenced,
 };
 use isrlab_sim::event::Change;
 use itertools::{Itertools, chain};
@@ -31,7 +31,11 @@ pub(super) const PAUSED: State = State {
     ends: &[Resumed, Stopped],
 };
 /// The states of a real broker. Any later step of a start also ends a stop.
-const LOGGED_STATES: [State; 2] = [
+const LOGGED_STATES: [State; 3] = [
+    State {
+        start: Halted,
+        ends: &[Started, Registered, Unfenced],
+    },
     State {
         start: Stopped,
         ends: &[Started, Registered, Unfenced],

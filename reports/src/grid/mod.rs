@@ -9,8 +9,9 @@ mod region;
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::properties::Property;
 use isrlab_runner::estimates::ConfidenceInterval;
-use isrlab_runner::{CellResult, CheckId, MAIN_METRICS, PlanResults, Statistic};
+use isrlab_runner::{CellResult, CheckId, MAIN_METRICS, PlanResults, Statistic, Status};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::{AxisQuantity, LOG_SCALE};
@@ -63,7 +64,7 @@ impl Estimate {
         }
     }
 
-    /// Formats the estimate as `6.2 ± 1.2`, or as `0.4 (0 to 1.1)` if the interval is not symmetric.
+    /// Formats the estimate as `6.2 ± 1.2`, or as `0.4 (true mean < 1.1)` if the interval starts at 0.
     /// Without a value it returns a dash.
     pub(crate) fn text(self, metric: Statistic) -> String {
         let format = |value| wording::measured(metric, value);
@@ -169,7 +170,8 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns the metrics to show: those of `--plot` and of the expectations.
-    /// Without `--plot`, the most serious ones that differ between cells follow.
+    /// Without `--plot`, that of a [violation](Self::violation_metric) comes first, and the most serious ones that
+    /// differ between cells follow.
     pub(crate) fn metrics(&self) -> Vec<Statistic> {
         let plan = &self.results.plan;
         let expected = plan
@@ -190,6 +192,12 @@ impl<'a> Grid<'a> {
             return metrics;
         }
 
+        if let Some(metric) = self.violation_metric()
+            && !metrics.contains(&metric)
+        {
+            metrics.insert(0, metric);
+        }
+
         let room = if self.is_large() {
             METRICS_MAX - 1
         } else {
@@ -201,6 +209,14 @@ impl<'a> Grid<'a> {
             }
         }
         metrics
+    }
+
+    /// Returns the ISR removals if keys are varied and some cell violates `stays-in-isr`, which those removals measure.
+    pub(crate) fn violation_metric(&self) -> Option<Statistic> {
+        let mut totals = self.results.about(Property::StaysInIsr);
+        let is_violated =
+            totals.any(|total| total.cell.is_some() && total.check.status >= Status::Allowed);
+        (is_violated && !self.keys.is_empty()).then_some(MetricId::IsrShrinks.into())
     }
 
     /// Returns the metrics of [`MAIN_METRICS`], without the harms that no cell has.

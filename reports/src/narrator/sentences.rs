@@ -319,6 +319,17 @@ impl<'a> Narrator<'a> {
                 broker,
                 reason,
             } => self.log_deleted(at, partition, broker, reason),
+            Change::Retention {
+                partition,
+                broker,
+                offset,
+                ..
+            } => {
+                let text = format!("retention deletes the records before offset {offset}");
+                self.about(partition)
+                    .add(at, Minor, text)
+                    .by([Broker(broker)]);
+            }
             Change::LogsDiffer {
                 partition,
                 broker,
@@ -682,6 +693,7 @@ impl<'a> Narrator<'a> {
             ),
             Unfenced => ("is unfenced", Minor, Tone::Good),
             Halted => ("halts", Major, Tone::Bad),
+            StartFailed => ("fails to start", Major, Tone::Bad),
             RegistrationTimedOut => ("gives up its registration", Major, Tone::Bad),
             ShutdownTimedOut => ("gives up its controlled shutdown", Major, Tone::Bad),
             Stopped => ("stops", Process, Tone::Bad),
@@ -1042,6 +1054,8 @@ impl<'a> Narrator<'a> {
             // When the steps cover the whole cluster, leave the partition unset, so that the losses of different
             // partitions are never merged into one step.
             self.partition = self.focus.and(Some(partition));
+            let rule = self.run.spec.profile.custom_rule();
+            let explanation = loss.cause.explanation_under(rule.map(|rule| rule.name()));
             self.add(
                 loss.at,
                 Background,
@@ -1050,7 +1064,6 @@ impl<'a> Narrator<'a> {
             .tone(Tone::Bad)
             .because(move || {
                 let election = loss.leader.map(|_| causes.of_leader(ns, partition));
-                let explanation = loss.cause.explanation();
                 because(explanation, election.unwrap_or_default())
             });
         }

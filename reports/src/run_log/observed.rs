@@ -84,6 +84,12 @@ fn change_kind(direction: IsrMove) -> IsrChangeKind {
 
 /// Serialises an ISR change. One that both removes and adds replicas becomes a shrink and an expand.
 fn isr_fields(change: &LoggedIsrChange) -> Vec<Value> {
+    let status = if change.is_implied {
+        json!("implied")
+    } else {
+        json!(change.status)
+    };
+
     let mut parts = Vec::new();
     for (direction, replicas) in &change.replicas().chunk_by(|&(_, direction)| direction) {
         let replicas = replicas.map(|(broker, _)| {
@@ -102,7 +108,7 @@ fn isr_fields(change: &LoggedIsrChange) -> Vec<Value> {
             "leo": change.offsets.leo,
             "hw": change.offsets.high_watermark,
             "by": change.author_of(direction),
-            "status": change.status,
+            "status": status,
         }));
     }
     parts

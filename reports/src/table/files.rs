@@ -10,12 +10,15 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::io;
+use std::fs::File;
+use std::io::{self, BufReader, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use isrlab_logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
-use isrlab_runner::{Cell, CellResult, Parts, PlanResults, RunError, RunRecord, Statistic};
+use isrlab_runner::{
+    Cell, CellResult, CheckId, Parts, PlanResults, RunError, RunRecord, Statistic,
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
 use isrlab_sim::summary::metric::Component;
@@ -231,6 +234,11 @@ pub struct RunTables<'a> {
     current_cell: usize,
     /// The metrics of the current cell so far.
     current_metrics: BTreeMap<Statistic, SeedValues>,
+    /// The checks that each run of the current cell has lacked so far; `None` before its first run.
+    untested: Option<Vec<CheckId>>,
+    /// The runs that `summary.csv` does not have yet, as JSON. Their outcomes depend on whether a later seed tests
+    /// `untested`. They wait in a file, because a cell can have a million runs.
+    undecided: Option<File>,
     events: Vec<EventTable<'a>>,
 }
 
@@ -309,6 +317,8 @@ impl<'a> RunTables<'a> {
             cells,
             current_cell: 0,
             current_metrics: BTreeMap::new(),
+            untested: None,
+            undecided: None,
             events,
         })
     }
@@ -319,9 +329,6 @@ impl<'a> RunTables<'a> {
     /// If its rows cannot be read or written.
     pub fn add(&mut self, record: RunRecord) -> Result<RunRecord, RunError> {
         let identity = self.identity.fields(Some(record.cell), Some(record.seed));
-        let outcome = record.outcome(self.identity.plan.strictness());
-        let row = SummaryRow::new(&record, outcome, &self.omitted);
-        self.summary.push((&identity, row))?;
         if let Some(file) = &mut self.producers {
             for producer in &record.producers {
                 file.push((&identity, ProducerRow::new(producer)))?;
@@ -342,14 +349,60 @@ impl<'a> RunTables<'a> {
             self.current_metrics.entry(metric).or_default().add(value);
         }
 
+        self.add_to_summary(&record)?;
         for table in &mut self.events {
             table.append(&record)?;
         }
         Ok(record)
     }
 
-    /// Writes the statistics of the current cell, and clears them.
+    /// Writes the row of a run as soon as its outcome is known. As in the verdict, one seed with a fault is enough.
+    fn add_to_summary(&mut self, record: &RunRecord) -> Result<(), RunError> {
+        let lacking = record.lacking_checks().cloned().collect_vec();
+        let untested = self.untested.get_or_insert_with(|| lacking.clone());
+        untested.retain(|id| lacking.contains(id));
+        if !untested.is_empty() {
+            return self.postpone(record).map_err(temporary_file_error);
+        }
+
+        self.write_undecided()?;
+        self.write_summary_row(record)
+    }
+
+    fn postpone(&mut self, record: &RunRecord) -> io::Result<()> {
+        let file = match &mut self.undecided {
+            Some(file) => file,
+            None => self.undecided.insert(tempfile::tempfile()?),
+        };
+        file.write_all(&serde_json::to_vec(record)?)
+    }
+
+    fn write_undecided(&mut self) -> Result<(), RunError> {
+        let Some(mut file) = self.undecided.take() else {
+            return Ok(());
+        };
+        file.rewind().map_err(temporary_file_error)?;
+
+        for record in serde_json::Deserializer::from_reader(BufReader::new(file)).into_iter() {
+            let record = record.map_err(|error| temporary_file_error(error.into()))?;
+            self.write_summary_row(&record)?;
+        }
+        Ok(())
+    }
+
+    fn write_summary_row(&mut self, record: &RunRecord) -> Result<(), RunError> {
+        let untested = self.untested.as_deref().unwrap_or_default();
+        let outcome = record.outcome_among_seeds(self.identity.plan.strictness(), untested);
+        let identity = self.identity.fields(Some(record.cell), Some(record.seed));
+        let row = SummaryRow::new(record, outcome, &self.omitted);
+        self.summary.push((&identity, row))
+    }
+
+    /// Writes the remaining rows and the statistics of the current cell, and clears them.
     fn finish_cell(&mut self) -> Result<(), RunError> {
+        self.write_undecided()?;
+        self.untested = None;
+
         let mut metrics = std::mem::take(&mut self.current_metrics);
         let Some(file) = &mut self.cells else {
             return Ok(());
@@ -379,6 +432,10 @@ impl<'a> RunTables<'a> {
             .chain(self.cells)
             .try_for_each(|file| file.into_file()?.commit())
     }
+}
+
+fn temporary_file_error(error: io::Error) -> RunError {
+    RunError::io("use a temporary file in", &std::env::temp_dir())(error)
 }
 
 /// Writes `checks.csv`.

@@ -20,7 +20,7 @@ use crate::wording::{evidence, unit};
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "summary")]
 pub(crate) struct SummaryRow {
-    /// The worst outcome in this run, as in `checks.csv`.
+    /// The worst outcome in this run, as in `checks.csv`. A fault may have happened in another seed.
     #[schemars(with = "String")]
     outcome: Outcome,
     /// Virtual length of the run, without settling.
@@ -157,7 +157,7 @@ pub(crate) struct CheckRow<'a> {
     outcome: Outcome,
     /// Runs with this status.
     runs: u64,
-    /// The first of these runs, or the one closest to a limit that held. The next columns describe it.
+    /// The worst of these runs. The next columns describe it.
     seed: Option<u64>,
     /// The cause of a violated property, or `unknown`.
     cause: &'a str,

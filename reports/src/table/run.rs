@@ -141,12 +141,13 @@ pub(crate) struct IsrRow<'a> {
     since_caught_up_ms: String,
     /// `leader`, or what the controller did, such as `fence`.
     by: String,
-    /// Always `confirmed` in a simulation. `isrlab logs` also has `written`, `proposed` and
-    /// `refused`.
+    /// Always `confirmed` in a simulation. `isrlab logs` also has `written`, `proposed`, `refused`,
+    /// and `implied` for a change that happened at an unknown time before `time_ms`.
     status: &'a str,
 }
 
 /// One row is one replica of one partition, the leader included, every `sample.every`.
+/// Samples miss short removals from the ISR. `isr_changes.csv` has all of them.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "timeline")]
 struct TimelineRow<'a> {
@@ -395,7 +396,7 @@ pub(crate) fn write_change(
 ) -> Result<(), RunError> {
     // `events.csv` has only the changes that took effect.
     let status = fields["status"].as_str().unwrap_or("confirmed");
-    if matches!(status, "confirmed" | "written") {
+    if matches!(status, "confirmed" | "written" | "implied") {
         rows.push(EventRow::new(time_ms, place, name, fields))?;
     }
 

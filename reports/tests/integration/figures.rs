@@ -706,7 +706,7 @@ fn an_interval_from_zero_is_rounded_by_its_margin() {
         summary.records_appended = [0, 1, 3][seed as usize % 3];
         summary
     });
-    crate::common::assert_has(&report.document.page(), &[">1 (0 to 5)<"]);
+    crate::common::assert_has(&report.document.page(), &[">1 (true mean &lt; 5)<"]);
 }
 
 #[test]

@@ -77,6 +77,29 @@ fn assert_shows(logs: &Logs, parts: &[&str]) {
 }
 
 #[test]
+fn a_failed_start_is_a_broker_event() {
+    let logs = read_lines(&[
+        "ERROR [BrokerServer id=4] Fatal error during broker startup. Prepare to shutdown",
+        "INFO [BrokerServer id=4] shut down completed",
+        "ERROR [KafkaServer id=5] Fatal error during KafkaServer startup. Prepare to shutdown",
+    ]);
+    assert_eq!(facts(&logs), "start-failed:4 stopped:4 start-failed:5");
+}
+
+#[test]
+fn an_implied_removal_has_no_interval_and_is_marked() {
+    let shrink = "INFO [Partition t-0 broker=1] Shrinking ISR from 1,2 to 1";
+    let expand = "INFO [Partition t-0 broker=1] Expanding ISR from 1 to 1,2";
+    let logs = read_lines(&[shrink, expand, shrink, expand, expand]);
+    assert_shows(&logs, &["left the ISR of t-0 3 times. "]);
+
+    let mut files = document::logs_files(&logs).into_iter();
+    let (_, table) = files.find(|(name, _)| name == "isr_changes.csv").unwrap();
+    let table = String::from_utf8(table).unwrap();
+    assert_eq!(table.matches(",implied").count(), 1, "{table}");
+}
+
+#[test]
 fn every_form_of_a_line_is_read() {
     // The other lines have a state, a refusal or a warning.
     let expected = [
@@ -132,10 +155,10 @@ fn each_case_has_its_facts() {
             "?>-1 ?>-1 started:1",
             "2 partitions had no leader",
         ),
-        ("log-dir-broker-only", "", "No space left on device"),
+        ("log-dir-broker-only", "halted:2", "No space left on device"),
         (
             "log-dir-with-controller",
-            "fenced:2",
+            "halted:2 fenced:2",
             "2 errors and 1 warning",
         ),
         ("min-isr-writes-refused", "", "min.isr requirement of 2"),

@@ -11,7 +11,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Allowance, Cause, Evaluation};
 use isrlab_sim::history;
 use isrlab_sim::spec::invariant::InvariantSpec;
-use isrlab_sim::summary::metric::OverSeeds;
+use isrlab_sim::summary::metric::{Component, OverSeeds};
 use isrlab_sim::summary::{
     FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
 };
@@ -26,6 +26,8 @@ use crate::{
 const SECOND_NS: u64 = 1_000_000_000;
 /// A longer controlled shutdown is a harm. The text of [`Fact::SlowShutdown`] names this limit.
 const SLOW_SHUTDOWN_NS: u64 = 60 * SECOND_NS;
+/// A formula may have no value for this long, for example before its first report.
+const LAG_UNKNOWN_MS: f64 = 1_000.0;
 /// A cluster keeps up if it appends this share of the offered records. A higher share would report milder overloads.
 const KEEPING_UP_SHARE: f64 = 0.95;
 
@@ -81,6 +83,7 @@ pub(crate) fn checks(
             checks.push(Check::not_tested(id, reason));
         }
     }
+    checks.extend(unknown_lag(cell, summary, &checks));
     if summary.events == 0 {
         checks.push(Check::not_tested(
             Fact::NothingRan,
@@ -100,6 +103,29 @@ pub(crate) fn checks(
     }
     checks.extend(other_harms(cell, summary).map(|fact| Check::new(fact, Status::Allowed, "")));
     checks
+}
+
+/// Returns a check if a limit on the reported lag held, although its formula had no value for some time.
+fn unknown_lag(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Option<Check> {
+    let held = checks.iter().filter(|check| check.status == Status::Held);
+    let indexes = held.filter_map(|check| check.id.expectation());
+    let expectations = indexes.map(|index| &cell.scenario.expectations()[index]);
+    let limits = expectations.filter(|expectation| {
+        let metrics = expectation.metrics();
+        metrics
+            .iter()
+            .any(|metric| metric.needs == Component::Formulas)
+    });
+
+    let times_ms = limits.map(|expectation| match expectation.subset() {
+        Some(subset) => value(MetricId::ReportedLagUnknownMs, &summary.select(subset)),
+        None => value(MetricId::ReportedLagUnknownMs, summary),
+    });
+    let longest_ms = times_ms.fold(0.0, f64::max);
+    (longest_ms > LAG_UNKNOWN_MS).then(|| {
+        let evidence = format!("{:.1} s", longest_ms / 1e3);
+        Check::new(Fact::LagUnknown, Status::Allowed, evidence)
+    })
 }
 
 /// Returns the settings behind the `allowances` of some losses; `None` without a loss, or if one is not allowed.
@@ -135,6 +161,13 @@ fn add_expected_violation(checks: &mut Vec<Check>, property: Property, at: SimTi
 fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     let mut checks = violated_properties(cell, summary);
     checks.extend(other_properties(cell, summary));
+
+    let rule = cell.spec.profile.custom_rule();
+    for check in &mut checks {
+        if check.cause == Some(Cause::Unknown) {
+            check.suspected_rule = rule.map(|rule| rule.name().into());
+        }
+    }
     checks
 }
 

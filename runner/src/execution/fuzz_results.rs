@@ -11,6 +11,9 @@ use crate::Finding;
 pub struct FuzzFindings {
     /// The classic fault sequences of each profile. Their runs come on top of the plan's.
     pub classics: Vec<ClassicResult>,
+    /// The number of random runs with a finding, even an allowed one.
+    #[serde(skip)]
+    pub runs_with_findings: u64,
     /// The number of simulated events, without the repetitions that confirm causes.
     pub events: u64,
     /// The number of different combinations of conditions that runs reached.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
 use isrlab_sim::summary::MetricId;
+use isrlab_sim::summary::metric::Prominence;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
@@ -615,7 +616,7 @@ fn trim_metrics<T>(plan: &Plan, metrics: &mut BTreeMap<Statistic, T>) {
             asked.contains(statistic)
                 || statistic
                     .metric()
-                    .is_none_or(|metric| metric.label.is_some())
+                    .is_none_or(|metric| metric.prominence == Prominence::Main)
         });
     }
 }

@@ -17,7 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{evaluate, needs_records, settling, unvalidated};
 use crate::verdicts::check::RunDigest;
-use crate::{Cell, Check, Fact, Outcome, RunError, Statistic, Status, Strictness};
+use crate::verdicts::harm::PRICED;
+use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Statistic, Status, Strictness};
 
 /// A run that reached its end.
 pub struct FinishedRun {
@@ -73,7 +74,7 @@ impl FinishedRun {
             lower_bounds: lower_bounds.map(|metric| metric.id).collect(),
             longer_duration_s,
             not_validated: unvalidated::parts(&cell.spec, &summary),
-            not_simulated: unvalidated::not_simulated(&cell.spec, &summary),
+            not_simulated: unvalidated::not_simulated(cell.scenario.file(), &cell.spec, &summary),
             files: Vec::new(),
         };
         FinishedRun { record, summary }
@@ -232,6 +233,10 @@ impl RunRecord {
             violated: violated.map(|check| check.id.clone()).collect(),
             untested: untested.map(|check| check.id.clone()).collect(),
             values: values.collect(),
+            harms: PRICED
+                .iter()
+                .map(|&metric| self.value(metric).unwrap_or(0.0))
+                .collect(),
             reported_bugs: causes.chain(self.reported_bugs.clone()).collect(),
             longer_duration_s: self.longer_duration_s,
         }
@@ -247,6 +252,21 @@ impl RunRecord {
     pub fn outcome(&self, strictness: Strictness) -> Outcome {
         self.checks
             .iter()
+            .map(|check| check.outcome(strictness))
+            .fold(Outcome::Passed, Ord::max)
+    }
+
+    /// Returns the checks that this run could not test, although another seed may.
+    pub fn lacking_checks(&self) -> impl Iterator<Item = &CheckId> {
+        let lacking = self.checks.iter().filter(|check| check.lacks.is_some());
+        lacking.map(|check| &check.id)
+    }
+
+    /// Like [`Self::outcome`], but of the [lacking checks](Self::lacking_checks) only those in `untested` count.
+    pub fn outcome_among_seeds(&self, strictness: Strictness, untested: &[CheckId]) -> Outcome {
+        self.checks
+            .iter()
+            .filter(|check| check.lacks.is_none() || untested.contains(&check.id))
             .map(|check| check.outcome(strictness))
             .fold(Outcome::Passed, Ord::max)
     }

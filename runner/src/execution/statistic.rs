@@ -16,6 +16,8 @@ pub struct Proportion {
     pub(crate) metric: MetricId,
     /// The name in `--plot` and in `cells.csv`.
     pub name: &'static str,
+    /// The name in reports, in plain words.
+    pub label: &'static str,
     /// The event that is counted, as a clause.
     pub doc: &'static str,
 }
@@ -23,12 +25,14 @@ pub struct Proportion {
 const FLAPPED: Proportion = Proportion {
     metric: MetricId::IsrFlaps,
     name: "flapped",
+    label: "runs with a flap",
     doc: "a removed replica returned to the ISR.",
 };
 
 const SHRUNK: Proportion = Proportion {
     metric: MetricId::IsrShrinks,
     name: "shrunk",
+    label: "runs with a removal",
     doc: "a replica was removed from the ISR.",
 };
 
@@ -39,16 +43,19 @@ pub static PROPORTIONS: [Proportion; 5] = [
     Proportion {
         metric: MetricId::UnderMinIsrMs,
         name: "under_min_isr",
+        label: "runs below min ISR",
         doc: "a partition had fewer in-sync replicas than `min.insync.replicas`.",
     },
     Proportion {
         metric: MetricId::HwStalls,
         name: "hw_stalled",
+        label: "runs with a commit stall",
         doc: "a high watermark stood still below the log end for more than a second.",
     },
     Proportion {
         metric: MetricId::RequestsFailed,
         name: "requests_lost",
+        label: "runs with a failed request",
         doc: "a producer gave up a request.",
     },
 ];

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_scenarios::file::{self, ScenarioFile};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{Cause, Resource};
 use isrlab_sim::spec::{
@@ -27,7 +28,11 @@ const HANDOVER: &str = "the number of records lost in a handover";
 
 /// Returns the behaviour of Kafka that could have changed the run's results, and that is not
 /// simulated. Each entry is a noun phrase, followed by sentences that explain it.
-pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {
+pub(crate) fn not_simulated(
+    file: &ScenarioFile,
+    spec: &ClusterSpec,
+    summary: &RunSummary,
+) -> BTreeSet<String> {
     let mut missing = BTreeSet::new();
 
     let fetcher_note = "the wait for a fetcher to stop. Before Kafka 1.1, a follower of a silent leader \
@@ -59,12 +64,46 @@ pub(crate) fn not_simulated(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSe
         missing.insert(metadata_note.to_owned());
     }
 
+    let has_controller_fault = summary
+        .started_faults(spec)
+        .any(|fault| matches!(fault.effect, FaultEffect::Controller(..)));
+    let loses_rack = summary
+        .started_faults(spec)
+        .any(|fault| takes_out_rack(file, fault));
+    if loses_rack && spec.quorum.voters.is_empty() && !has_controller_fault {
+        let note = if spec.profile.controller.has_zookeeper() {
+            "the loss of ZooKeeper or the controller with the rack. Both are assumed to survive."
+        } else {
+            "the controller's loss. It is assumed to survive, unless you set controller.voters."
+        };
+        missing.insert(note.to_owned());
+    }
+
     missing.extend(throttle_lists::note(
         spec,
         summary,
         summary.started_faults(spec),
     ));
     missing
+}
+
+/// Whether a fault stops, pauses or cuts off a whole rack, and does not say on which side the controller is.
+fn takes_out_rack(file: &ScenarioFile, fault: &FaultSpec) -> bool {
+    let is_outage = match &fault.effect {
+        FaultEffect::Brokers(_, BrokerFault::Pause(_) | BrokerFault::Stop(..)) => true,
+        FaultEffect::Links { how, .. } => how.is_cut(),
+        _ => false,
+    };
+    let Some(table) = file.faults.iter().find(|table| table.name == fault.name) else {
+        return false;
+    };
+
+    let mut nodes = table.from.iter().chain(&table.to);
+    let names_controller = nodes
+        .clone()
+        .any(|node| matches!(node, file::Node::Controller));
+    let names_rack = table.rack.is_some() || nodes.any(|node| matches!(node, file::Node::Rack(_)));
+    is_outage && names_rack && !names_controller
 }
 
 /// Whether a broker stops responding to another, without closing their connection.

@@ -135,6 +135,9 @@ pub struct Check {
     /// Set if a built-in property is violated. A real run may show none.
     #[serde(with = "cause_name")]
     pub cause: Option<Cause>,
+    /// The name of the run's custom ISR rule, if it has one and the cause is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspected_rule: Option<Box<str>>,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
     pub evidence: String,
     /// For a tested expectation: the distances from its limits, the smallest first.
@@ -245,6 +248,7 @@ impl Check {
             lacks: None,
             policy: None,
             cause: None,
+            suspected_rule: None,
             evidence: evidence.into(),
             margins: Vec::new(),
             measurement: None,
@@ -415,19 +419,22 @@ impl Check {
         let is_settled = self.confirmed_changes().any(|change| !change.is_setting());
         let explanation = self.explanation.as_deref();
         let suspects = explanation.map_or(&[][..], |explanation| &explanation.unconfirmed_bugs);
+        let rule = self.suspected_rule.as_deref();
         if !suspects.is_empty() && !is_settled {
             let names = suspects.iter().map(|bug| bug.name()).collect::<Vec<_>>();
+            let other_suspect = rule.map(|rule| format!(" The rule {rule} is a suspect too."));
             return format!(
                 "The cause is unknown. The suspect is {}, but that is not confirmed: with its fix, the run could not \
-                 test this check.",
-                names.join(" or ")
+                 test this check.{}",
+                names.join(" or "),
+                other_suspect.unwrap_or_default()
             );
         }
 
         match self.cause {
             None => String::new(),
             Some(Cause::Unknown) if is_settled => String::new(),
-            Some(cause) => cause.explanation().to_owned(),
+            Some(cause) => cause.explanation_under(rule),
         }
     }
 }
@@ -445,6 +452,8 @@ pub struct RunDigest {
     pub(crate) untested: Vec<CheckId>,
     /// The index and the value of each expectation that has a [`Measurement`].
     pub(crate) values: Vec<(usize, f64)>,
+    /// The value of each of the [`PRICED`](crate::verdicts::harm::PRICED) metrics; 0 if it has none.
+    pub(crate) harms: Vec<f64>,
     /// The bugs that have caused a violation, or that the brokers' state has shown.
     pub(crate) reported_bugs: Vec<Defect>,
     /// If the run was cut short: a duration in seconds that may be long enough.
@@ -483,7 +492,7 @@ pub struct CheckTotal {
     pub settings: String,
     /// The effect of `check` on the command, after `--strict` is applied.
     pub outcome: Outcome,
-    /// The check in the first run with the worst result, or in the run that came closest to a limit or
+    /// The check in the worst run: the first with the largest violation, or the one that came closest to a limit or
     /// exceeded it most.
     pub check: Check,
     /// The seed of that run.
@@ -500,8 +509,11 @@ pub struct CheckTotal {
 /// Whether a total quotes the `new` run in place of the `old` one, which has the same rank.
 ///
 /// A margin is the distance from a limit, on either side. So the worst pass has the smallest margins, and the
-/// worst failure has the largest.
+/// worst failure has the largest. The worst violation of a property affects the most records, and then partitions.
 fn is_worse(new: &Check, old: &Check) -> bool {
+    if let Some((new, old)) = new.violation.as_ref().zip(old.violation.as_ref()) {
+        return (new.records, new.partitions) > (old.records, old.partitions);
+    }
     if new.status != Status::Held {
         // An infinite value has no margin, and is the furthest of all.
         return !old.margins.is_empty() && (new.margins.is_empty() || new.margins > old.margins);
@@ -530,8 +542,8 @@ impl CheckTotal {
         }
     }
 
-    /// Returns the total that a report quotes for one check in several cells: the first of those that came closest to
-    /// a limit, or that exceeded it most. All `totals` must have the same status.
+    /// Returns the total that a report quotes for one check in several cells: the first of those with the worst
+    /// [run](Self::check). All `totals` must have the same status.
     pub fn quoted<'a>(totals: impl IntoIterator<Item = &'a CheckTotal>) -> Option<&'a CheckTotal> {
         totals.into_iter().reduce(|old, new| {
             if is_worse(&new.check, &old.check) {

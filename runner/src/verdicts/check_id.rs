@@ -179,6 +179,7 @@ facts! {
     UnfinishedOperation, Harm, "a fault with several steps, such as a rolling restart, did not finish";
     ConsumerBehind, Harm, "a consumer had not caught up at the end";
     WrongShareLag, Harm, "a share group's reported lag was wrong";
+    LagUnknown, Harm, "a formula had no value while records waited";
     // A whole command.
     CommandFinishes, Completion, "the command finishes";
     AllRunsFinished, Completion, "all runs finished";

@@ -3,7 +3,10 @@
 use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::{Measurement, SettingValue, Untried};
 use isrlab_sim::event::Cause;
+use isrlab_sim::summary::MetricId;
 use serde::{Deserialize, Serialize};
+
+use crate::verdicts::harm::TOLERABLE;
 
 /// The result of repeating a failed run with one thing changed at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,6 +15,8 @@ pub struct Explanation {
     pub holds_with: Vec<Remedy>,
     /// The changes that did not help, or that helped only by chance.
     pub fails_with: Vec<RunDifference>,
+    /// The change that helped most, if none is a remedy and chance cannot explain its effect.
+    pub best_attempt: Option<BestAttempt>,
     /// The settings of the user that were not changed, each with the reason.
     pub untried: Vec<Untried>,
     /// The bugs that occurred in the failed run, if a repetition with their fixes could not test the check.
@@ -31,6 +36,8 @@ pub struct SeedSample {
     pub first_seed: u64,
     /// The number of seeds: at least 2, and at most 50.
     pub runs: u64,
+    /// The number of those seeds that the command itself did not run.
+    pub runs_added: u64,
     /// The number of seeds in which the check failed.
     pub runs_failed: u64,
     /// Set if the check limits one metric, and each seed has a value.
@@ -59,6 +66,55 @@ pub struct Remedy {
     pub breaks: Vec<String>,
     /// The length of the load in nanoseconds, if the check was tested only in a longer run.
     pub longer_duration_ns: Option<u64>,
+    /// The harm that the change adds.
+    pub price: Price,
+}
+
+/// A change that brings a failed expectation much closer to its limit, but does not make it hold in every seed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BestAttempt {
+    /// The one difference from the failed runs.
+    pub change: RunDifference,
+    /// The number of seeds that ran with the change.
+    pub runs: u64,
+    /// The median of the failed runs without the change.
+    pub before: Measurement,
+    /// The median of the runs with the change.
+    pub after: Measurement,
+    /// The harm that the change adds.
+    pub price: Price,
+}
+
+/// The harm that a change adds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Price {
+    /// The harms that are higher in every seed, or that no seed had without the change.
+    pub increases: Vec<Increase>,
+    /// Whether the change lowers `min.insync.replicas`.
+    pub lowers_min_isr: bool,
+}
+
+/// A harm that a change increases.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Increase {
+    /// The metric that measures the harm.
+    pub metric: MetricId,
+    /// Its highest value among the seeds without the change, in the metric's unit.
+    pub before: f64,
+    /// Its highest value among the same seeds with the change.
+    pub after: f64,
+}
+
+// The values come from integers, so none is NaN.
+impl Eq for Increase {}
+
+impl Price {
+    /// Whether the change keeps more records from their readers, so that it is no remedy.
+    pub fn drops_records(&self) -> bool {
+        self.increases
+            .iter()
+            .any(|increase| !TOLERABLE.contains(&increase.metric))
+    }
 }
 
 /// One difference between a run and its repetition.
@@ -76,6 +132,9 @@ pub enum RunDifference {
         /// Whether `to` is just a lower value, and neither an earlier value nor a default.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_lowered: bool,
+        /// Whether `from` is in a file of `--properties`, so that `to` has no unit.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_property: bool,
     },
     /// The command lacks an override of a key that Kafka does not have, such as `link.producer.latency`.
     WithoutOverride {
@@ -125,9 +184,9 @@ impl Explanation {
 }
 
 impl Remedy {
-    /// Whether the change helped in each run in which it was tried, and broke no other check.
+    /// Whether the change helped in each run in which it was tried, broke no other check, and dropped no more records.
     pub fn is_advice(&self) -> bool {
-        self.unconfirmed_by.is_none() && self.breaks.is_empty()
+        self.unconfirmed_by.is_none() && self.breaks.is_empty() && !self.price.drops_records()
     }
 }
 

@@ -73,9 +73,11 @@ impl Gate {
         if let CheckId::Setting(name) = &check.id {
             return check.status == Status::NotTested && self.allow.contains(name);
         }
-        if check.status != Status::Violated {
-            return false;
-        }
+        check.status == Status::Violated && self.names(check)
+    }
+
+    /// Whether a name in `allow` covers the violation of `check`, even if that is already excused.
+    pub fn names(&self, check: &Check) -> bool {
         let Some(finding) = Finding::shown_by(check) else {
             return false;
         };

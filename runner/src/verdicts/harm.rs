@@ -30,8 +30,10 @@ pub struct Harm {
 /// The warning about a harm to clients.
 #[derive(Clone, Copy)]
 pub struct Warning {
-    /// What happened. `{}` stands for the value of [`MainMetric::metric`]: a time, or a number of records.
+    /// What happened. `{}` stands for the value of [`MainMetric::metric`]: a time, or a count with its `noun`.
     pub clause: &'static str,
+    /// What the metric counts, in the singular. A time does not use it.
+    pub noun: &'static str,
     /// Further metrics that measure the same harm, so that an expectation about one of them covers it too.
     also_measured_by: &'static [MetricId],
 }
@@ -100,13 +102,25 @@ impl MainMetric {
         }
     }
 
-    /// Makes the row's harm one to clients. The arguments are the fields of [`Warning`].
+    /// Makes the row's harm one to clients. The arguments are the fields of [`Warning`], which counts records.
     const fn warns(self, clause: &'static str, also_measured_by: &'static [MetricId]) -> Self {
         MainMetric {
             warning: Some(Warning {
                 clause,
+                noun: "record",
                 also_measured_by,
             }),
+            ..self
+        }
+    }
+
+    /// Makes the row's warning count something other than records.
+    const fn counting(self, noun: &'static str) -> Self {
+        let Some(warning) = self.warning else {
+            panic!("the row has no warning");
+        };
+        MainMetric {
+            warning: Some(Warning { noun, ..warning }),
             ..self
         }
     }
@@ -135,6 +149,12 @@ fn has_limits(spec: &ClusterSpec, summary: &RunSummary) -> bool {
 /// Whether an application has a consumer. The consumers of mirrors have harms of their own.
 fn has_consumers(spec: &ClusterSpec, _: &RunSummary) -> bool {
     !spec.application_consumers().is_empty()
+}
+
+/// Whether consumers skipped more records than retention deleted. Those have a harm of their own.
+fn skips_beyond_retention(spec: &ClusterSpec, summary: &RunSummary) -> bool {
+    has_consumers(spec, summary)
+        && value(RecordsMissed, summary) > value(RecordsExpiredUnread, summary)
 }
 
 /// Whether a consumer is behind at the end of the load. A backlog that is cleared under load is no harm.
@@ -171,15 +191,20 @@ const WAITS: &[MetricId] = &[
     RecordsDelayed,
 ];
 
-/// The harms in which records do not reach their readers. A remedy must not bring one about.
-pub(crate) const DROPPED_RECORDS: [MetricId; 6] = [
+/// The harms that a remedy can increase. Each but the [`TOLERABLE`] ones keeps records from their readers.
+pub(crate) const PRICED: &[MetricId] = &[
     RecordsLost,
     RecordsFailed,
     RecordsMissed,
     MirrorRecordsSkipped,
     ShareRecordsUnprocessed,
     TimestampRecordsDeletedEarly,
+    RecordsDuplicated,
+    UnavailableMsMax,
 ];
+
+/// The harms that a change may increase, and still be a remedy.
+pub(crate) const TOLERABLE: [MetricId; 2] = [RecordsDuplicated, UnavailableMsMax];
 
 /// The metrics of reports, the most serious first.
 ///
@@ -200,7 +225,9 @@ pub static MAIN_METRICS: &[MainMetric] = &[
     metric(LagRecordsUnread).above(0.0).warns("{} had no mirror", &[]),
     metric(MirrorRecordsDuplicated).above(0.0).warns("mirroring copied {} twice", &[]),
     metric(TimestampRecordsRejected).above(0.0),
-    metric(RecordsMissed).above(0.0).only_if(has_consumers).warns("consumers skipped {}", &[]),
+    metric(RecordsExpiredUnread).above(0.0).only_if(has_consumers)
+        .warns("retention deleted {} that a consumer had not read", &[RecordsMissed]),
+    metric(RecordsMissed).above(0.0).only_if(skips_beyond_retention).warns("consumers skipped {} in all", &[]),
     metric(TimestampRecordsKeptLate).above(0.0),
     metric(TimestampAheadMsMax).above(HOUR_MS).warns("a stored timestamp was ahead by {}", &[]),
     metric(TimestampBehindMsMax).above(HOUR_MS).warns("a stored timestamp was behind by {}", &[]),
@@ -209,6 +236,7 @@ pub static MAIN_METRICS: &[MainMetric] = &[
     metric(UnavailableMsMax).above(0.0).warns("a partition had an outage of {}", WAITS),
     metric(RecordsFailed).above(0.0)
         .warns("{} failed", &[RequestsFailed, TooLargeErrors, TimestampRecordsRejected, TimestampBatchesRejected]),
+    metric(LeaderlessAtEnd).above(0.0).warns("{} ended without a leader", &[LeaderlessMsMax]).counting("partition"),
     metric(BrokerTimeouts).above(0.0),
     metric(NetworkFullMsMax).above(0.0),
     metric(DiskFullMsMax).above(0.0),

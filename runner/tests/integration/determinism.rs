@@ -1,10 +1,14 @@
 //! A run depends only on its scenario and its seed, and not on who observes it.
 
+use isrlab_protocol::Profile;
+use isrlab_protocol::profile::Fix;
 use isrlab_runner::fuzz::Coverage;
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::{Arrivals, Duration, FaultKind};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, NoObserver, Observer, Tee};
 use proptest::prelude::*;
+use proptest::test_runner::contextualize_config;
 
 use crate::common::*;
 
@@ -72,6 +76,53 @@ fn fetches_skip_partitions_that_do_not_change() {
     "#;
     let (traced, plain) = compare_with_trace(&Case(Scenario::parse(text, "idle").unwrap()));
     assert!(plain * 5 < traced, "{plain} of {traced} steps");
+}
+
+/// Asserts that a run with every kind of event has the same violations, evaluations and metrics as one without an observer.
+fn assert_same_results_if_traced(case: &Case) {
+    let mut tracer = Tracer {
+        is_traced: true,
+        ..Tracer::default()
+    };
+    let traced = case.run(&mut tracer, None);
+    let plain = case.run(&mut NoObserver, None);
+    assert_eq!(traced, plain, "{case:?}");
+}
+
+/// Applies all proposed fixes, and ends the load after 5 s. So the faults meet partitions that fetches skip.
+fn fixed_and_idle(case: &Case) -> Case {
+    case.edit(|file| {
+        file.fixed = vec![Fix::All];
+        for producer in &mut file.producers {
+            producer.rate = None;
+            producer.arrivals = Some(Arrivals {
+                interval: Some(Duration::from_millis(1_000)),
+                until: Some(Duration::from_millis(5_000)),
+                ..Arrivals::default()
+            });
+        }
+    })
+}
+
+#[test]
+fn tracing_changes_no_verdict_under_any_profile() {
+    let text = include_str!("../../../scenarios/tests/cases/isr/idle-missed-epoch.toml");
+    assert_same_results_if_traced(&Case(Scenario::parse(text, "idle").unwrap()));
+
+    // Each profile gets one scenario, unless `PROPTEST_CASES` asks for more.
+    let profiles: Vec<_> = Profile::all().collect();
+    let scenarios = contextualize_config(config(profiles.len() as u32)).cases;
+    for (seed, profile) in (0..scenarios).zip(profiles.iter().cycle()) {
+        let mut kinds = FaultKind::all().to_vec();
+        kinds.retain(|kind| profile.share.is_some() || !kind.needs_share_group());
+        let case = Case::draw(&unsafe_base(&kinds), profile, seed.into());
+
+        if seed.is_multiple_of(3) {
+            assert_same_results_if_traced(&case);
+        } else {
+            assert_same_results_if_traced(&fixed_and_idle(&case));
+        }
+    }
 }
 
 fn clusters() -> impl Strategy<Value = Case> {

@@ -128,12 +128,32 @@ pub(super) fn apply<'a>(
             }
         }
 
+        if let Some(old) = target.table.get(target.key)
+            && !parsed.get_ref().is_table()
+        {
+            notes.extend(constant_note(key, old.get_ref()));
+        }
+
         target.table.insert(
             Spanned::new(key_span.clone(), DeString::Owned(target.key.to_owned())),
             parsed,
         );
     }
     Ok(notes)
+}
+
+/// Returns the note for a constant that replaces the `old` value of `key`; `None` unless that is a distribution.
+fn constant_note(key: &str, old: &DeValue<'_>) -> Option<String> {
+    let kind = old.as_table()?.get("kind")?.get_ref().as_str()?;
+    let parameter = match kind {
+        "uniform" => "max",
+        "exponential" => "mean",
+        "log-normal" => "median",
+        _ => return None,
+    };
+    Some(format!(
+        "{key} replaces the {kind} distribution with a constant; to keep the distribution, change {key}.{parameter}"
+    ))
 }
 
 /// Removes a key, if its table has it.

@@ -25,6 +25,10 @@ pub enum Symptom {
     UnfencedDivergence,
     /// A follower appended the records of a new leader epoch without a truncation, although it had missed a whole epoch.
     SkippedTruncation,
+    /// A follower appended records that its leader sent two or more leader epochs ago.
+    AppendedFromOldEpoch,
+    /// After a truncation, a follower's new high watermark covers a record that its leader does not have.
+    RaisedHighWatermarkWhileDiverged,
     /// A follower whose log has diverged fetched without its last fetched epoch, so the leader could not notice.
     FetchedWithoutLastEpoch,
     /// A follower missed a leader epoch, and kept following the same leader without a truncation.

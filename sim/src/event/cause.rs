@@ -75,6 +75,16 @@ impl Cause {
         explanation
     }
 
+    /// Like [`Self::explanation`], for a run with the custom ISR rule of this name, if it has one.
+    pub fn explanation_under(self, rule: Option<&str>) -> String {
+        match (self, rule) {
+            (Cause::Unknown, Some(rule)) => {
+                format!("No known cause explains it, so suspect the rule {rule} first.")
+            }
+            _ => self.explanation().to_owned(),
+        }
+    }
+
     /// Returns the name of the cause, and an explanation in whole sentences.
     pub const fn describe(self) -> (&'static str, &'static str) {
         match self {

@@ -90,6 +90,17 @@ pub enum Change {
         #[schemars(with = "String")]
         reason: Removal,
     },
+    /// Retention deleted the `records` before `offset` on the leader `broker`.
+    Retention {
+        /// The partition whose log starts later now.
+        partition: PartitionIndex,
+        /// The leader's `broker.id`.
+        broker: i32,
+        /// The offset after the last deleted record.
+        offset: Offset,
+        /// The number of deleted records.
+        records: u64,
+    },
     /// `offset` is the first at which `broker` and the latest leader have different records. Logs
     /// are compared when a role or an ISR changes, and at the end of the run.
     LogsDiffer {
@@ -235,7 +246,7 @@ pub enum Unavailability {
     LeaderPaused,
     /// No producer reaches the leader's broker over the network.
     LeaderCutOff,
-    /// The new leader has not received its election yet.
+    /// The elected broker has not learned of its election yet, or has failed to become the leader.
     LeaderNotReady,
     /// The leader takes longer than `outage.threshold` to handle a produce request.
     LeaderSlow,

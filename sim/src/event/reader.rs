@@ -91,6 +91,8 @@ pub(crate) struct ShareView<'a> {
     /// The group is not meant to read the records below it. It is the start offset at the first fetch,
     /// unless an offset reset or a truncation has gone below that.
     pub first_offset: Offset,
+    /// The number of records that were deleted before a group that begins at the earliest offset had started.
+    pub deleted_before_start: i64,
     /// Whether the group has no start offset, and its next fetch will choose the end of the log.
     pub starts_at_end: bool,
     /// The records that members have accepted or rejected.

@@ -94,6 +94,15 @@ pub enum RecordEvent {
         /// The stint and the offsets of the records.
         span: Span,
     },
+    /// The consumer of an application wants to read all records from an offset on.
+    Wanted {
+        /// The index of the consumer in the specification.
+        consumer: u32,
+        /// Where the records are.
+        partition: PartitionIndex,
+        /// The first offset that it wants, whether or not the log still has it.
+        from: Offset,
+    },
     /// A mirror has polled a span of its source. It sends the records as those of `stream` from the
     /// number `first` on. Without `first`, the offsets hold no records to copy.
     Forwarded {

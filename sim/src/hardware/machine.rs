@@ -48,6 +48,8 @@ pub(crate) struct Machine {
     pub asleep: BTreeMap<ConnectionId, VecDeque<Scheduled>>,
     /// When the voter in its latest process can first vote; `None` if it has no voter.
     pub votes_from: Option<SimTime>,
+    /// The times at which the broker's process has started again.
+    pub restarts: Vec<SimTime>,
     service_time: Sampler,
     /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
@@ -83,6 +85,7 @@ impl Machine {
         );
 
         Machine {
+            restarts: Vec::new(),
             pausing_faults: Vec::new(),
             deferred: VecDeque::new(),
             resets: None,

@@ -18,7 +18,10 @@ impl HistoryChecker {
     #[inline(never)]
     pub(super) fn on_change(&mut self, at: SimTime, change: &Change) {
         let now = self.advance(at);
-        self.changed_at = now;
+        // Retention also runs in a cluster that is at rest.
+        if !matches!(change, Change::Retention { .. }) {
+            self.changed_at = now;
+        }
 
         match *change {
             Change::Election(election) => self.replicas(election.partition).elect(now, election),

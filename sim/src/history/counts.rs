@@ -34,8 +34,10 @@ pub struct ReadCounts {
     pub read: u64,
     /// Records that the same consumer had read before.
     pub again: u64,
-    /// Records of the final log that a consumer skipped between its first and its latest record.
+    /// Records of the final log that a consumer skipped between its first and its latest record, and all `expired`.
     pub missed: u64,
+    /// Records that a consumer wanted, and that retention deleted before it read them.
+    pub expired: u64,
     /// Records that were read, and are not in the final log.
     pub lost: u64,
 }

@@ -106,9 +106,11 @@ fn removed_by_leader(loss: &Loss) -> Option<Cause> {
 }
 
 /// Matches if the producer used `acks=0` or `acks=1`, and so did not wait until the new leader had the records.
+///
+/// It does not match if a leader reused their offsets after a fault, because that loses records with `acks=all` too.
 fn acknowledged_early(loss: &Loss) -> Option<Cause> {
     let has_new_leader = loss.leader().is_some();
-    if has_new_leader {
+    if has_new_leader && rewritten_in_same_epoch(loss).is_none() {
         weak_acks(loss)
     } else {
         None

@@ -59,6 +59,8 @@ pub struct Findings {
     pub open_outages: Vec<PartitionIndex>,
     /// The longest time in which one partition had no running leader.
     pub leaderless_max: SimDuration,
+    /// The number of partitions that have no running leader at the end.
+    pub leaderless_partitions: u64,
     /// The longest reassignment of one partition that has ended.
     pub reassignment_max: Option<SimDuration>,
     /// When the oldest unfinished reassignment began.

@@ -100,6 +100,13 @@ impl Gauges {
         }
     }
 
+    /// Returns the number of partitions that have no running leader now.
+    pub(super) fn leaderless_partitions(&self) -> u64 {
+        let partitions = self.partitions.iter();
+        let leaderless = partitions.filter(|partition| partition.leaderless_since.is_some());
+        leaderless.count() as u64
+    }
+
     /// Counts a period with an obstacle to writes, unless the commit at `committed_at` shows that it was none.
     pub(super) fn on_obstacle(
         &mut self,

@@ -67,6 +67,8 @@ pub(super) struct PartitionHistory {
     pub expired: Reader,
     /// Each consumer's index and its reads, sorted by that index.
     pub readers: Vec<(u32, Reader)>,
+    /// By the index of a consumer: the lowest offset that it has wanted.
+    pub wanted: BTreeMap<u32, Offset>,
     /// Batches with acks=0 that no broker appended.
     pub discarded: Vec<Burst>,
     /// Records that a leader appended although its log had them.
@@ -219,6 +221,15 @@ impl HistoryChecker {
                 partition,
                 span,
             } => self.read(consumer, partition, span),
+            RecordEvent::Wanted {
+                consumer,
+                partition,
+                from,
+            } => {
+                let wanted = &mut self.partitions[partition].wanted;
+                let lowest = wanted.entry(consumer).or_insert(from);
+                *lowest = from.min(*lowest);
+            }
             RecordEvent::Forwarded {
                 stream,
                 first,

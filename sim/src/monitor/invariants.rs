@@ -855,10 +855,7 @@ impl Monitor {
                 (replica.partition(), Reason::HighWatermark)
             }
             NodeEvent::FetchRead {
-                partition,
-                slot,
-                is_unchanged: false,
-                ..
+                partition, slot, ..
             } => {
                 let follower = self.ids[partitions[partition].hosts[slot].broker];
                 (partition, Reason::Fetched(follower))

@@ -241,7 +241,6 @@ impl Monitor {
                 log,
                 observed,
                 was_in_isr,
-                is_unchanged: false,
                 ..
             } if self.is_latest(partition, state) => {
                 if was_in_isr {

@@ -160,6 +160,8 @@ pub(crate) struct Monitor {
     pub stats: RunSummary,
     /// The optional events that the observer wants.
     pub interest: Interest,
+    /// The number of consumers of applications. Those of mirrors have the higher indices.
+    application_consumers: u32,
     /// The results that the history checker has got.
     reported: Evaluations,
     /// Whether each sample also checks the properties of the partitions' logs.
@@ -221,6 +223,7 @@ impl Monitor {
             outage_threshold: spec.outage_threshold,
             invariants: InvariantChecker::new(spec, partitions.len()),
             faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
+            application_consumers: spec.application_consumers().len() as u32,
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             written_partitions: (0..spec.producers.len() as u32)
                 .map(|id| spec.partitions_written_by(id))
@@ -365,6 +368,14 @@ impl Monitor {
         if self.interest.leaders {
             self.report_leader(event, self.ids[broker], out);
         }
+        // Only a traced run has these events, so no check or metric may see them.
+        if let NodeEvent::FetchRead {
+            is_unchanged: true, ..
+        } = event
+        {
+            return;
+        }
+
         if self.has_invariants() {
             self.touch(*event, broker, out.config);
         }
@@ -414,7 +425,13 @@ impl Monitor {
                 reason,
             } => self.on_truncated(id(replica), replica, before, out.removal(reason), out),
             NodeEvent::Expired(partition, span) => {
-                out.emit(RecordEvent::Expired { partition, span })
+                out.emit(RecordEvent::Expired { partition, span });
+                out.emit(Change::Retention {
+                    partition,
+                    broker: self.ids[broker],
+                    offset: span.end,
+                    records: span.records(),
+                });
             }
             NodeEvent::Deleted {
                 replica,
@@ -508,6 +525,7 @@ impl Monitor {
                 }
             }
             NodeEvent::IsrProposed(partition, slots) => {
+                self.suspects[partition].on_proposal(slots);
                 let proposal = Change::IsrProposed {
                     partition,
                     broker: broker_id,
@@ -527,9 +545,21 @@ impl Monitor {
             NodeEvent::ConsumerGap(partition, since) => {
                 self.on_consumer_gap(partition, since..out.now)
             }
-            NodeEvent::ConsumerMoved { is_rewind, .. } => {
-                if is_rewind {
+            NodeEvent::ConsumerMoved {
+                partition,
+                consumer,
+                from,
+                to,
+            } => {
+                if to < from {
                     self.stats.consumers.rewinds += 1;
+                }
+                if consumer < self.application_consumers {
+                    out.emit(RecordEvent::Wanted {
+                        consumer,
+                        partition,
+                        from,
+                    });
                 }
             }
             NodeEvent::IsrChecked(_)

@@ -29,6 +29,10 @@ pub(super) struct Suspects {
     has_intact: bool,
     /// The replicas whose brokers have not registered since an unclean stop.
     unclean: ReplicaSet,
+    /// The replicas that no leader has proposed for the ISR since their unclean stop.
+    unproposed: ReplicaSet,
+    /// The members of the ISR that joined it while they were in `unproposed`, and have not stopped since.
+    stale_members: ReplicaSet,
     /// The members of the ELR that a reassignment has removed. They may be replicas again.
     pub removed_elr: ReplicaSet,
     /// The members that a change of `min.insync.replicas` took from the ELR, while the ISR is too small.
@@ -48,6 +52,11 @@ impl Suspects {
             intact: initial.isr,
             ..Self::default()
         }
+    }
+
+    /// Notes that a leader has proposed to add these `followers` to the ISR, or to remove them.
+    pub(super) fn on_proposal(&mut self, followers: ReplicaSet) {
+        self.unproposed = self.unproposed.without(followers);
     }
 
     /// Notes which replicas join or leave the ELR in this partition epoch.
@@ -71,6 +80,8 @@ impl Suspects {
             Some(Clue::ElrCleared)
         } else if passes_over(self.capped_elr) {
             Some(Clue::ElrCappedByPartition0)
+        } else if self.stale_members.contains(slot) {
+            Some(Clue::ElectedAfterStaleProposal)
         } else {
             None
         }
@@ -127,7 +138,13 @@ impl Monitor {
         clue: Clue,
         out: &mut Reporter<'_>,
     ) {
-        if let Some(defect) = out.suspect(clue) {
+        let is_removed = !self.partitions[leader.partition()].replicas.contains(slot);
+        let mut defect = out.suspect(clue);
+        if is_removed && clue == Symptom::CountedUnfencedFetch.into() {
+            defect = out.suspect(Clue::CountedRemovedReplica).or(defect);
+        }
+
+        if let Some(defect) = defect {
             out.emit(Evidence::AssumedReplicated {
                 replica: self.id_of(out.config, leader.partition(), slot),
                 span: Span {
@@ -183,6 +200,13 @@ impl Monitor {
             .elected
             .and_then(|slot| suspects.clue_of_election(slot, change))
             .and_then(|clue| out.suspect(clue));
+
+        // An election can add its winner to the ISR without any proposal.
+        if change.elected.is_none() {
+            let stale = isr.without(record.isr).intersection(suspects.unproposed);
+            suspects.stale_members = suspects.stale_members.union(stale);
+        }
+        suspects.stale_members = suspects.stale_members.intersection(isr);
 
         // A correct ELR would be empty now, so no member is missing from it.
         if change.is_unclean || isr.len() as u32 >= min_isr {
@@ -287,7 +311,10 @@ impl Monitor {
     pub(super) fn on_unclean_stop(&mut self, broker: BrokerIndex, out: &mut Reporter<'_>) {
         for (partition, config) in PartitionIndex::enumerate(&out.config.partitions) {
             if let Some(slot) = config.slot_of(broker) {
-                self.suspects[partition].unclean.insert(slot);
+                let suspects = &mut self.suspects[partition];
+                suspects.unclean.insert(slot);
+                suspects.unproposed.insert(slot);
+                suspects.stale_members.remove(slot);
                 self.update_intact(partition, self.partitions[partition].isr, out);
             }
         }

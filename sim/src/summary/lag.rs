@@ -19,6 +19,10 @@ use isrlab_protocol::share::ShareOffset;
 pub struct LagCounts {
     /// Checks of a partition in which the formula reported nothing.
     pub unknown: u64,
+    /// The time in which the formula reported nothing for a partition with a backlog. Of several readers, the longest.
+    pub unknown_time: SimDuration,
+    /// The time of the last check.
+    pub(crate) checked_at: SimTime,
     /// The last reported lag; `None` if it was unknown.
     pub last: Option<i64>,
     /// Whether `last` omits a partition that had a backlog, because its lag was unknown.
@@ -130,7 +134,7 @@ impl LagSummary {
             formulas.push((total.formula.clone(), LagCounts::default()));
         }
         let (_, counts) = &mut formulas[index];
-        counts.record(samples, &total);
+        counts.record(at, samples, &total);
 
         // Every formula has samples at this time, but the backlog must be added only once.
         if total.formula.is_recommended() {
@@ -151,7 +155,7 @@ impl LagSummary {
 
     /// Returns the counts of the formula that metrics read, over all readers.
     ///
-    /// If a reader never reported a lag, only `unknown` is counted. The others' lags must not pass a limit for it.
+    /// If a reader never reported a lag, only the unknown lags are counted. The others' lags must not pass a limit for it.
     pub(super) fn reported(&self) -> LagCounts {
         let is_read = |formula: &Formula| match &self.selected {
             Some(name) => formula.name() == name.as_str(),
@@ -167,6 +171,7 @@ impl LagSummary {
         if has_silent_reader {
             return LagCounts {
                 unknown: sum.unknown,
+                unknown_time: sum.unknown_time,
                 ..LagCounts::default()
             };
         }
@@ -287,7 +292,12 @@ impl LagCounts {
         (self.rises.compared > 0).then_some(self.rises)
     }
 
-    fn record(&mut self, samples: &[LagSample<'_>], total: &LagSample<'_>) {
+    fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], total: &LagSample<'_>) {
+        if self.is_partial {
+            self.unknown_time += at - self.checked_at;
+        }
+        self.checked_at = at;
+
         self.unknown += samples
             .iter()
             .filter(|sample| sample.reported.is_none())
@@ -310,6 +320,7 @@ impl LagCounts {
         self.drained = self.drained.worse(other.drained);
         self.is_partial |= other.is_partial;
         self.unknown += other.unknown;
+        self.unknown_time = self.unknown_time.max(other.unknown_time);
         self.min = self.min.into_iter().chain(other.min).min();
         self.max = self.max.max(other.max);
         self.max_with_unreported = self.max_with_unreported.max(other.max_with_unreported);

@@ -27,7 +27,7 @@ use crate::spec::{
     PartitionStart, REPLICAS_MAX, SpecError, Target, TimerPhases,
 };
 use crate::timestamps::Timestamps;
-use isrlab_protocol::client::{Leader, VersionedLeaders};
+use isrlab_protocol::client::{Leader, OffsetReset, VersionedLeaders};
 use isrlab_protocol::controller::kraft::BrokerEpoch;
 use isrlab_protocol::controller::{BrokerIndex, Controller, PartitionIndex};
 use isrlab_protocol::log::Span;
@@ -403,6 +403,8 @@ impl Cluster {
             }
         }
 
+        self.emit_wanted_offsets(observer);
+
         // A broker with scripted fetches stops fetching permanently, which counts as a fault
         // without an end.
         let has_scripted_fetches = self
@@ -412,6 +414,30 @@ impl Cluster {
             .any(|broker| broker.fetch_arrivals.is_some());
         if has_scripted_fetches && !self.faults.is_empty() {
             observer.emit(SimTime::ZERO, Evidence::DisturbanceBegan);
+        }
+    }
+
+    /// Reports the first offset that each consumer of an application wants, even if it never reaches a broker.
+    fn emit_wanted_offsets(&self, observer: &mut dyn Observer) {
+        let spec = &self.spec;
+        for (consumer, reader) in (0..).zip(spec.application_consumers()) {
+            let first_partition = spec.partitions_of(reader.topic).start;
+            for index in spec.select_partitions(reader.topic, reader.partition) {
+                let number = (index - first_partition) as usize;
+                let from = match reader.client.consumer.auto_offset_reset {
+                    OffsetReset::Earliest => 0,
+                    // A consumer that starts later learns the latest offset from a leader.
+                    OffsetReset::Latest if reader.start > SimTime::ZERO => continue,
+                    OffsetReset::Latest => spec.topics[reader.topic].stored_records(number),
+                };
+
+                let wanted = RecordEvent::Wanted {
+                    consumer,
+                    partition: PartitionIndex(index),
+                    from,
+                };
+                observer.emit(SimTime::ZERO, wanted);
+            }
         }
     }
 }

@@ -33,6 +33,8 @@ const FOLLOWER_WAKE_STEPS: u32 = 2;
 /// The time that a resumed broker needs to check the ISRs of all its partitions, as a multiple of `wake.time`.
 const LATE_CHECK_STEPS: u64 = 2;
 
+/// The reason why a fault of a stopped broker had no effect.
+const NOT_RUNNING: &str = "the broker was not running";
 /// The reason why a fault with a random broker had no effect.
 const NONE_RUNNING: &str = "no broker was running";
 
@@ -42,6 +44,15 @@ struct Occurrence {
     /// The brokers that the fault targets. A role such as "the leader" is resolved when the occurrence starts.
     brokers: Vec<BrokerIndex>,
     end: SimTime,
+}
+
+/// An occurrence that slows down brokers which were not running when it started.
+#[derive(Clone, Debug)]
+struct DormantOccurrence {
+    brokers: Vec<BrokerIndex>,
+    start: SimTime,
+    /// `None` if the effect stays, as a throttle does.
+    end: Option<SimTime>,
 }
 
 /// The end offset that a replica's log reached at some time.
@@ -74,6 +85,8 @@ pub(super) struct Fault {
     broker_stream: Option<RandomStream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
+    /// The occurrences whose brokers were all stopped. Each has an effect only if a broker starts in time.
+    dormant: Vec<DormantOccurrence>,
     /// Why an occurrence had no effect, such as "the broker was not running". Only the first reason is kept.
     obstacle: Option<&'static str>,
     /// The scheduled end of the first occurrence; `None` until that occurrence has started.
@@ -103,6 +116,7 @@ impl Fault {
                 .has_random_broker()
                 .then(|| streams.stream(&spec.name, "broker")),
             applied: 0,
+            dormant: Vec::new(),
             obstacle: None,
             first_end: None,
             active: VecDeque::new(),
@@ -556,6 +570,19 @@ impl Cluster {
 
         let mut stopped = Vec::new();
         let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
+        if has_effect && self.slows_only_stopped_brokers(&spec.effect, &brokers) {
+            has_effect = false;
+            let stays = matches!(
+                spec.effect,
+                FaultEffect::Brokers(_, BrokerFault::Throttle(_))
+            );
+            self.faults[fault].obstacle.get_or_insert(NOT_RUNNING);
+            self.faults[fault].dormant.push(DormantOccurrence {
+                brokers: brokers.clone(),
+                start: now,
+                end: (!stays).then_some(end),
+            });
+        }
         has_effect |= self.apply_to_voters(&spec);
         self.check_quorum(observer);
         // A fault with several steps, such as a rolling restart, takes its first step now. It ends only with the
@@ -589,6 +616,36 @@ impl Cluster {
         }
     }
 
+    /// Whether an `effect` only slows down its `brokers`, and none of them is running.
+    ///
+    /// A cut is more than that, because it also keeps a stopped broker's machine from refusing connections.
+    fn slows_only_stopped_brokers(&self, effect: &FaultEffect, brokers: &[BrokerIndex]) -> bool {
+        use BrokerFault::*;
+        let only_slows = match effect {
+            FaultEffect::Brokers(_, fault) => {
+                matches!(
+                    fault,
+                    DiskDelay { .. } | Limit { .. } | MetadataDelay(_) | Throttle(_)
+                )
+            }
+            FaultEffect::Links { how, .. } => !how.is_cut(),
+            _ => false,
+        };
+        let is_down = |&broker: &BrokerIndex| !self.brokers[broker].is_running();
+        only_slows && !brokers.is_empty() && brokers.iter().all(is_down)
+    }
+
+    /// Counts the occurrences of a fault that had an effect only when one of their brokers started.
+    pub(super) fn occurrences_after_restart(&self, fault: &Fault) -> u64 {
+        let has_restart = |occurrence: &&DormantOccurrence| {
+            let brokers = occurrence.brokers.iter();
+            let mut restarts =
+                brokers.flat_map(|&broker| &self.environment.machines[broker].restarts);
+            restarts.any(|&at| occurrence.start <= at && occurrence.end.is_none_or(|end| at < end))
+        };
+        fault.dormant.iter().filter(has_restart).count() as u64
+    }
+
     /// Explains why an `effect` on these `brokers` has just changed nothing. The text is a clause, for use in a longer
     /// message.
     fn obstacle(&self, effect: &FaultEffect, brokers: &[BrokerIndex]) -> &'static str {
@@ -614,7 +671,7 @@ impl Cluster {
             FaultEffect::Brokers(_, DeleteCheckpoints) => {
                 "the broker was running, or had no checkpoints"
             }
-            FaultEffect::Brokers(..) if brokers.iter().all(is_down) => "the broker was not running",
+            FaultEffect::Brokers(..) if brokers.iter().all(is_down) => NOT_RUNNING,
             FaultEffect::Brokers(_, Stop(..)) => "the broker was already shutting down",
             FaultEffect::Brokers(_, FetcherStall(..)) => {
                 "the broker was no follower of that partition"

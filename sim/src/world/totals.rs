@@ -72,7 +72,11 @@ impl Cluster {
             .iter()
             .map(|fault| {
                 let late = self.environment.network.late_occurrences(&fault.spec.name);
-                (fault.spec.name.clone(), fault.applied + late)
+                let after_restart = self.occurrences_after_restart(fault);
+                (
+                    fault.spec.name.clone(),
+                    fault.applied + late + after_restart,
+                )
             })
             .collect();
         summary.exercised.idle_faults = self

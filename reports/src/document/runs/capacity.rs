@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_protocol::quota::ThrottleSide;
 use isrlab_runner::Fact;
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::summary::{Bottleneck, LimitKind, MetricId, OperationSummary};
@@ -79,6 +80,10 @@ fn main_bottleneck(run: &RunDetails) -> Vec<String> {
         return Vec::new();
     };
 
+    if is_higher_throttle(run, &longest) {
+        return Vec::new();
+    }
+
     let setting = human::in_brackets("", longest.setting.iter());
     let clause = format!(
         "the main bottleneck was {}{setting}, for {}",
@@ -86,6 +91,20 @@ fn main_bottleneck(run: &RunDetails) -> Vec<String> {
         measured(ms(longest.time.as_nanos()))
     );
     chain!([clause], buffer_advice([longest])).collect()
+}
+
+/// Whether a bottleneck is the higher one of the two replication throttles.
+///
+/// A copy passes both throttles. Its bursts can exceed the higher one, although the lower one sets its pace.
+fn is_higher_throttle(run: &RunDetails, bottleneck: &Bottleneck) -> bool {
+    let rates = ThrottleSide::ALL.map(|side| run.spec.replication.throttled_rate(side));
+    let [Some(first), Some(second)] = rates else {
+        return false;
+    };
+    let higher = ThrottleSide::ALL[usize::from(second > first)];
+
+    let setting = bottleneck.setting.as_deref().unwrap_or_default();
+    first != second && setting.starts_with(&format!("{higher}."))
 }
 
 /// Returns the clauses below the table of bottlenecks.

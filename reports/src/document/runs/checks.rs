@@ -13,7 +13,7 @@ use itertools::{Itertools, chain};
 
 use crate::document::{Block, Entry, Headline, Item, Mark, Section};
 use crate::group::{grouped, grouped_by};
-use crate::human::{counted, listed, plural};
+use crate::human::{capitalized, counted, listed, plural};
 use crate::wording::{self, Among};
 
 /// More of the user's checks than this share one line if they held.
@@ -286,18 +286,38 @@ pub(super) fn caveats(results: &PlanResults) -> Vec<String> {
         sentences.push(format!("Note: {}.", total.check.evidence));
     }
 
+    let mut unpromised = Vec::new();
     for group in untested_groups(results) {
         let false_ones = group.totals.iter().filter(|total| total.check.was_false);
         let reasons = listed(false_ones.map(|total| &total.check.evidence).unique());
         if let CheckId::Property(property) = group.check().id
             && !reasons.is_empty()
         {
-            let violation = crate::human::capitalized(property.violation());
-            sentences.push(format!(
-                "{violation}. That guarantee ({}) is {reasons}.",
-                property.name()
-            ));
+            unpromised.push((reasons, property));
         }
+    }
+    for (reasons, properties) in grouped(unpromised) {
+        let violations = properties
+            .iter()
+            .map(|property| capitalized(property.violation()))
+            .join(". ");
+        let names = listed(properties.iter().map(|property| property.name()));
+        let subject = match properties.len() {
+            1 => format!("the property {names} is"),
+            _ => format!("the properties {names} are"),
+        };
+        sentences.push(format!(
+            "{violations}. That is no violation: {subject} {reasons}."
+        ));
+    }
+
+    if let Some(total) = results.about(Fact::LagUnknown).next() {
+        let seed = total.seed.filter(|_| results.runs_finished > 1);
+        let run = seed.map_or(String::new(), |seed| format!(" with seed {seed}"));
+        sentences.push(format!(
+            "The lag formula had no value for {}{run} while records waited (reported_lag_unknown_ms).",
+            total.check.evidence
+        ));
     }
 
     sentences.extend(untested_by_rules(results));

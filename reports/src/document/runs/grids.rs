@@ -11,7 +11,6 @@
 //! all   ✓ 6.71 s  ✗ 19.20 s, 7 failed
 //! ```
 
-use isrlab_protocol::properties::Property;
 use isrlab_runner::{CellResult, CheckId, CheckKind, MAIN_METRICS, PlanResults, Statistic, Status};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
@@ -67,12 +66,8 @@ fn main_metrics(grid: &Grid<'_>, all: &[Statistic]) -> Vec<Statistic> {
     }
 
     let violated = limited_metrics(results, |status| status >= Status::Allowed);
-    let mut metrics = limited_metrics(results, |_| true);
-    if is_found(results, Property::StaysInIsr.into(), |status| {
-        status >= Status::Allowed
-    }) {
-        metrics.insert(0, MetricId::IsrShrinks.into());
-    }
+    let limited = limited_metrics(results, |_| true);
+    let mut metrics = chain!(grid.violation_metric(), limited).collect_vec();
     if metrics.is_empty() {
         metrics = all.to_vec();
     }
@@ -181,9 +176,7 @@ fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
     if widest.is_some() && !is_wide {
         title += " with its 95 % interval";
     }
-    if wording::label(metric) != metric.name() {
-        title += &format!(" ({})", metric.name());
-    }
+    title += &format!(" ({})", metric.name());
 
     let mut blocks = tables(grid, &title, |cell| {
         let mut value = value_cell(cell, metric);

@@ -3,6 +3,7 @@
 //! With one profile, each metric is a row. With several, each profile is a row.
 
 use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, Plan, PlanResults, Statistic};
+use isrlab_sim::summary::metric::Prominence;
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 
@@ -38,11 +39,11 @@ const ISR_HARMS: [MetricId; 3] = [
     MetricId::IsrStayedOut,
     MetricId::IsrLeftAtEnd,
 ];
-/// A replay tabulates the metrics without a label only if there are at most this many. More would swamp the table.
-pub(super) const UNLABELLED_MAX: usize = 2;
+/// A replay tabulates metrics of [`Prominence::Detail`] only if there are at most this many. More would swamp the table.
+pub(super) const ASKED_DETAILS_MAX: usize = 2;
 
 /// Builds the section of results: the metrics that the user asked for, each harm, and then some [`FILLERS`].
-pub(super) fn section(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
+pub(super) fn section(grid: &Grid<'_>, details_max: usize) -> Section {
     let results = grid.results;
     let extremes = |metric: Statistic| {
         let values = results.cells.iter().map(move |cell| cell.metric(metric));
@@ -50,7 +51,7 @@ pub(super) fn section(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     };
     let is_zero = |metric: &Statistic| extremes(*metric).all(|value| value == 0.0);
 
-    let mut required = asked_metrics(results, unlabelled_max);
+    let mut required = asked_metrics(results, details_max);
     required.extend(harms(results));
     required.extend(grid.time_to_resync());
     let fillers = chain!(FILLERS, DETAILS).map(Statistic::from);
@@ -58,49 +59,35 @@ pub(super) fn section(grid: &Grid<'_>, unlabelled_max: usize) -> Section {
     let measured = chain!(required.iter().copied(), fillers)
         .unique()
         .filter(|&metric| extremes(metric).next().is_some());
-    let (all, zeros): (Vec<_>, Vec<_>) =
-        measured.partition(|metric| required.contains(metric) || !is_zero(metric));
+    let all = measured
+        .filter(|metric| required.contains(metric) || !is_zero(metric))
+        .collect_vec();
     let (mut main, others): (Vec<_>, Vec<_>) =
         all.iter().partition(|metric| required.contains(metric));
     let room = FILLED_COUNT.saturating_sub(main.len());
     let is_filler = |metric: &Statistic| FILLERS.map(Statistic::from).contains(metric);
     main.extend(others.into_iter().filter(is_filler).take(room));
 
-    // Without a network between producers and brokers there is no latency to measure.
-    let zeros = zeros
-        .into_iter()
-        .filter(|&metric| metric != MetricId::ProduceLatencyP99Ms.into());
-    let zeros = zeros.filter(|metric| !is_about_missing_part(results, *metric));
-    let zeros = zeros.map(wording::label).join(", ");
-    let note = (!zeros.is_empty()).then(|| Block::Note(format!("Always 0: {zeros}.")));
-
     let blocks = chain!(
         table(grid, &main).into_iter().map(Block::brief),
-        [Block::verbose(chain!(table(grid, &all), note))]
+        [Block::verbose(table(grid, &all))]
     );
     Section::new("results", "Results", blocks)
 }
 
-/// Whether a metric is about mirrors or share groups, and the scenario has none.
-fn is_about_missing_part(results: &PlanResults, metric: Statistic) -> bool {
-    let file = results.plan.scenario.file();
-    (metric == MetricId::MirrorBacklogMax.into() && file.mirrors.is_empty())
-        || (metric == MetricId::ShareBacklogMax.into() && file.share_groups.is_empty())
-}
-
 /// Returns the metrics that matter even if they are 0: those of `--plot` and of the expectations, and with faults the
 /// lost records.
-fn asked_metrics(results: &PlanResults, unlabelled_max: usize) -> Vec<Statistic> {
+fn asked_metrics(results: &PlanResults, details_max: usize) -> Vec<Statistic> {
     let plan = &results.plan;
-    let has_label = |statistic: &Statistic| {
+    let is_main = |statistic: &Statistic| {
         let metric = statistic.metric();
-        metric.is_some_and(|metric| metric.label.is_some())
+        metric.is_some_and(|metric| metric.prominence == Prominence::Main)
     };
     let all = plan.asked_metrics().into_iter().unique();
-    let (mut asked, unlabelled): (Vec<_>, Vec<_>) = all.partition(has_label);
+    let (mut asked, details): (Vec<_>, Vec<_>) = all.partition(is_main);
 
-    if unlabelled.len() <= unlabelled_max {
-        asked.extend(unlabelled);
+    if details.len() <= details_max {
+        asked.extend(details);
     }
     // A model can start with committed records. No metric counts their loss, so a 0 would mislead.
     let is_from_model = results.about(Fact::RepeatsCounterexample).next().is_some();

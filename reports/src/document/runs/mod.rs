@@ -22,6 +22,7 @@ mod search;
 mod story;
 mod timestamps;
 
+use isrlab_protocol::profile::Fix;
 use isrlab_runner::folder::{Folder, REPORT_FILE};
 use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Plan, PlanResults, VERSION};
 use isrlab_sim::summary::MetricId;
@@ -52,7 +53,7 @@ pub fn replay(
     folder: Option<&Folder>,
 ) -> Document {
     let grid = Grid::new(results);
-    let mut table = metrics::section(&grid, metrics::UNLABELLED_MAX);
+    let mut table = metrics::section(&grid, metrics::ASKED_DETAILS_MAX);
     table
         .blocks
         .push(Block::verbose(shown_seed(results, details)));
@@ -216,6 +217,8 @@ fn events(results: &PlanResults, details: &Details) -> Section {
     // These harms have no metric, and so no row in the table.
     let harms = results.of_kind(CheckKind::Harm);
     let facts = harms.filter(|total| matches!(total.check.id, CheckId::Fact(_)));
+    // A caveat states this one, with its length.
+    let facts = facts.filter(|total| !total.check.is(Fact::LagUnknown));
     let by_fact = grouped(facts.map(|total| (&total.check.name, total)));
     let facts = by_fact.into_iter().map(|(fact, totals)| {
         fact.clone() + &problems::which_cells(results, &checks::Group { totals })
@@ -390,10 +393,42 @@ fn profiles(plan: &Plan) -> String {
     }
 }
 
+/// Returns a suffix such as ` with the bug KAFKA-13141`, for the keys `defects` and `fixed`.
+/// It leaves out a key that is varied, because the table has its values.
+fn changed_bugs(plan: &Plan) -> String {
+    let file = plan.scenario.file();
+    let is_varied = |key| plan.axes.iter().any(|axis| axis.key() == key);
+    let added = if is_varied("defects") {
+        &[][..]
+    } else {
+        &file.defects
+    };
+    let fixes = if is_varied("fixed") {
+        &[][..]
+    } else {
+        &file.fixed
+    };
+
+    let bugs = added
+        .iter()
+        .filter(|&&bug| !fixes.contains(&Fix::Of(bug)))
+        .map(|bug| format!("the bug {}", bug.name()));
+    let fixes = fixes.iter().filter_map(|fix| match fix {
+        Fix::All => Some("all proposed fixes".to_owned()),
+        Fix::Of(bug) => Some(format!("the fix of {}", bug.name())),
+        Fix::None => None,
+    });
+
+    match human::listed(chain!(bugs, fixes)) {
+        changes if changes.is_empty() => changes,
+        changes => format!(" with {changes}"),
+    }
+}
+
 /// Says what ran, such as `kafka-4.4, 3 combinations, 20 seeds each`.
 fn scope(results: &PlanResults) -> String {
     let plan = &results.plan;
-    let profiles = profiles(plan);
+    let profiles = profiles(plan) + &changed_bugs(plan);
     if plan.axes.is_empty() {
         let length = human::length(plan.scenario.duration());
         let seeds = human::seeds(plan.seeds.first, plan.seeds.count);

@@ -88,7 +88,12 @@ fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRuns) -> Entry
 pub(super) fn explained(results: &PlanResults, problem: &Problem<'_>) -> Entry {
     let group = &problem.main;
     let total = group.quoted();
-    let text = describe(results, group, &which_cells(results, group), excuse(total));
+    let text = describe(
+        results,
+        group,
+        &which_cells(results, group),
+        excuse(results, total),
+    );
     let mut entry = Entry::new(total.outcome.into(), text);
 
     // An experiment can name a rule as the cause. Not every total has one.
@@ -113,25 +118,33 @@ pub(super) fn also(results: &PlanResults, problem: &Problem<'_>, other: &Group<'
         cells += " under every profile";
     }
 
-    let own = detailed_excuse(other.quoted());
-    let is_same = own == detailed_excuse(problem.main.quoted());
+    // The sentence of an expectation says what should hold, so alone it would state the opposite.
+    if other.check().kind == CheckKind::Expectation {
+        return format!("the expectation \"{}\" failed{cells}", other.check().name);
+    }
+
+    let own = detailed_excuse(results, other.quoted());
+    let is_same = own == detailed_excuse(results, problem.main.quoted());
     describe(results, other, &cells, if is_same { "" } else { &own })
 }
 
 /// Like [`excuse`], but names the setting that allows the violation. A line `also` has no `why` of its own.
-fn detailed_excuse(total: &CheckTotal) -> String {
+fn detailed_excuse(results: &PlanResults, total: &CheckTotal) -> String {
     match total.check.allowed_by() {
         Some(setting) if total.outcome == Outcome::Tolerated => format!(", which {setting} allows"),
-        _ => excuse(total).to_owned(),
+        _ => excuse(results, total).to_owned(),
     }
 }
 
 /// Says why a violation does not fail the command; empty if it does, or if the check is no violation.
-fn excuse(total: &CheckTotal) -> &'static str {
+fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
     let check = &total.check;
     match (check.status, check.policy) {
         _ if total.outcome != Outcome::Tolerated => "",
-        (_, Some(Policy::Allowed)) => ", which is allowed",
+        (_, Some(Policy::Allowed)) if results.plan.gate.names(check) => {
+            ", which is allowed by --allow"
+        }
+        (_, Some(Policy::Allowed)) => ", which is allowed by the scenario's key allow",
         (_, Some(Policy::KnownRisk)) => ", which is a known risk of that version",
         (Status::Violated, _) => ", which the settings allow",
         _ if check.kind.is_property() => ", as the scenario expects",
@@ -239,7 +252,7 @@ fn warning(results: &PlanResults, group: &Group<'_>, metric: MetricId, cells: &s
 
     let is_one_run = matches!(harmed[..], [cell] if cell.runs == 1);
     let mut value = if is_count {
-        counted(highest, "record")
+        counted(highest, warning.noun)
     } else {
         wording::measured(metric.into(), highest)
     };
@@ -275,6 +288,8 @@ fn why(check: &Check) -> String {
 
     let mut text = match check.allowed_by() {
         Some(setting) if setting == label => format!("{setting} allows that."),
+        // The setting only withdraws the guarantee. Another version does no such harm with the same setting.
+        Some(_) if cause.is_known_bug() => format!("{label}."),
         Some(setting) => format!("{setting} allows that (cause: {label})."),
         // The explanation of an unknown cause says that it is unknown, unless an experiment has named a rule.
         None if cause == Cause::Unknown && label == cause.name() => String::new(),
@@ -284,6 +299,9 @@ fn why(check: &Check) -> String {
     text = joined(&text, " ", &check.explanation());
     if cause.is_known_bug() {
         text += &format!(" See {}.", isrlab_runner::page_of(cause));
+        if let Some(setting) = check.allowed_by() {
+            text += &format!(" With {setting}, Kafka promises nothing for these records.");
+        }
     }
     if check.kind == CheckKind::AllowedLoss && check.status == Status::Violated {
         text += " --strict fails on such a loss.";
@@ -326,7 +344,16 @@ pub(super) fn add_evidence(
         let line = line.trim_start_matches([' ', ';']).to_owned();
         (line, &total.profile)
     });
-    let by_line = grouped(lines);
+    let mut by_line = grouped(lines);
+
+    // The worst run must be among the lines that are shown.
+    let worst = &group.quoted().profile;
+    let position = by_line
+        .iter()
+        .position(|(_, profiles)| profiles.contains(&worst));
+    if let Some(position) = position.filter(|&position| position >= QUOTED_MAX) {
+        by_line.swap(position, QUOTED_MAX - 1);
+    }
 
     for (line, profiles) in by_line.iter().take(QUOTED_MAX) {
         if by_line.len() == 1 || line.is_empty() {

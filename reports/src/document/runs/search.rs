@@ -16,6 +16,7 @@ use isrlab_runner::{
 };
 use isrlab_scenarios::ALLOW_ALL;
 use isrlab_sim::event::Cause;
+use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 use maud::html;
 
@@ -33,6 +34,7 @@ const CLASSICS: &str = "Classic fault sequences";
 /// Builds the document of `isrlab fuzz`.
 pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
     let mut all = checks::problems(results);
+    join_limits_to_losses(results, &mut all);
     // The sort is stable, so the most serious findings stay first within each class.
     all.sort_by_key(|problem| {
         let is_finding = finding_of(&problem.main).is_some();
@@ -65,7 +67,7 @@ pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
     let position = document.checks.len().saturating_sub(1);
     document
         .checks
-        .splice(position..position, passed_runs(results, findings));
+        .splice(position..position, passed_runs(results));
 
     // Each seed has another scenario, so the share of runs that left a check untested says nothing.
     document
@@ -80,6 +82,43 @@ pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
         document.verdict = Some(Headline::new(results.outcome(), failures(findings)));
     }
     document
+}
+
+/// Moves each failed limit on `records_lost` into the problem of the loss that broke it, because both are one finding.
+fn join_limits_to_losses(results: &PlanResults, problems: &mut Vec<Problem<'_>>) {
+    let mut index = 0;
+    while index < problems.len() {
+        let limit = &problems[index].main;
+        let is_its_loss = |loss: &Problem<'_>| is_broken_by_loss(results, limit, &loss.main);
+        // `checks::problems` sorts the failed losses before the expectations.
+        match problems[..index].iter().position(is_its_loss) {
+            Some(loss) => {
+                let limit = problems.remove(index);
+                problems[loss].others.push(limit.main);
+            }
+            None => index += 1,
+        }
+    }
+}
+
+/// Whether `limit` is a failed expectation that reads only `records_lost`, and `loss` can explain all its runs.
+fn is_broken_by_loss(results: &PlanResults, limit: &Group<'_>, loss: &Group<'_>) -> bool {
+    let Some(index) = limit.check().id.expectation() else {
+        return false;
+    };
+    let metrics = results.plan.scenario.expectations()[index].metrics();
+    let reads_only_losses = matches!(metrics[..], [metric] if metric.id == MetricId::RecordsLost);
+    let both_failed = limit.outcome().is_failure() && loss.outcome().is_failure();
+
+    let first_run = |group| {
+        let example = example_of(results, group)?;
+        Some((&example.profile, example.seed, &example.classic))
+    };
+    reads_only_losses
+        && both_failed
+        && loss.check().is(Property::CommittedIsKept)
+        && first_run(limit).is_some_and(|run| Some(run) == first_run(loss))
+        && runs(limit) <= runs(loss)
 }
 
 fn no_runs(_: &PlanResults, _: &CheckTotal) -> String {
@@ -124,9 +163,7 @@ fn scope(results: &PlanResults) -> String {
     } else {
         super::profiles(plan)
     };
-    if plan.scenario.file().fixed.contains(&Fix::All) {
-        text += " with all proposed fixes";
-    }
+    text += &super::changed_bugs(plan);
 
     let random = results.runs_finished;
     let classic: u64 = classic_results(results).map(|classic| classic.runs).sum();
@@ -148,23 +185,15 @@ fn scope(results: &PlanResults) -> String {
     text
 }
 
-/// Counts the classic sequences and the random runs that did not fail.
-fn passed_runs(results: &PlanResults, findings: &[Problem<'_>]) -> Option<Entry> {
-    let groups = findings.iter().flat_map(Problem::groups);
-    let failures = groups.filter(|group| group.outcome().is_failure());
-    let failures = failures.filter_map(finding_of).collect_vec();
-    let survived = classic_results(results).filter(|classic| {
-        let has_failed = classic
-            .findings
-            .iter()
-            .any(|finding| failures.contains(finding));
-        classic.runs > 0 && classic.gap.is_none() && !has_failed
-    });
+/// Counts the classic sequences and the random runs without a finding. An allowed loss is a finding too.
+fn passed_runs(results: &PlanResults) -> Option<Entry> {
+    let survived = classic_results(results)
+        .filter(|classic| classic.runs > 0 && classic.gap.is_none() && classic.findings.is_empty());
 
-    let failed: u64 = results.cells.iter().map(|cell| cell.runs_failed).sum();
+    let harmed = results.search.as_ref()?.runs_with_findings;
     let counts = checks::list_counts([
         (survived.count(), "classic fault sequence"),
-        ((results.runs_finished - failed) as usize, "random run"),
+        ((results.runs_finished - harmed) as usize, "random run"),
     ]);
     (!counts.is_empty()).then(|| Entry::new(Mark::Ok, format!("{counts} passed")))
 }

@@ -221,7 +221,7 @@ fn obstacle_wordings(obstacle: Unavailability) -> [String; 3] {
         ],
         LeaderNotReady => [
             "new leader not ready",
-            "the new leader did not know of its election yet",
+            "the elected broker had not begun to lead",
             "the new leader is not ready yet",
         ],
         LeaderSlow => ["leader slow", "the leader was slow", "the leader is slow"],

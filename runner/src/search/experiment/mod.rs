@@ -5,9 +5,11 @@
 //!
 //! - `settings` undoes the user's settings and ISR rule, and tests that a change does not help by chance.
 //! - `bugs` applies the fixes of the Kafka bugs that may have occurred in the run.
+//! - `attempt` names the change that helped most, if none makes the check hold.
 //! - `duration` tries a longer duration for runs that ended before the cluster had settled.
-//! - `repetitions` runs the simulations for these three modules, within one [`Budget`].
+//! - `repetitions` runs the simulations for these modules, within one [`Budget`].
 
+mod attempt;
 mod bugs;
 mod duration;
 mod repetitions;
@@ -18,7 +20,7 @@ use std::collections::BTreeMap;
 use isrlab_scenarios::Reversal;
 use itertools::Itertools;
 
-use self::repetitions::{Budget, Experiment};
+use self::repetitions::{Budget, Experiment, LeftOut};
 use self::settings::UsersChanges;
 use crate::execution::fuzz_results::Example;
 use crate::verdicts::check::RunDigest;
@@ -51,6 +53,11 @@ impl Experiment<'_, '_> {
             let _ = self.sample(changes, &check.id);
             let sample = self.summarise(changes, check);
             explanation.sample = Some(sample).filter(|sample| sample.runs > 1);
+
+            match self.best_attempt(changes, check, runs, &explanation) {
+                Ok(attempt) => explanation.best_attempt = attempt,
+                Err(LeftOut) => explanation.has_left_out = true,
+            }
         }
         explanation
     }

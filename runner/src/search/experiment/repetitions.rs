@@ -6,14 +6,16 @@
 use std::collections::BTreeMap;
 
 use isrlab_protocol::properties::Property;
+use isrlab_scenarios::{Measurement, Safeguard};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::summary::MetricId;
 use isrlab_sim::{Retest, WORK_PER_CHECK, retest_and_lengthen};
 use itertools::Itertools;
 
 use crate::execution::panic::catch_panic;
 use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Remedy, RunDifference};
-use crate::verdicts::harm::DROPPED_RECORDS;
+use crate::verdicts::explanation::{Increase, Price, Remedy, RunDifference};
+use crate::verdicts::harm::PRICED;
 use crate::{Cell, Check, CheckId, Control, Fact, RunRecord, Status, parallel, run_unobserved};
 
 /// The maximum number of runs that one command repeats.
@@ -23,6 +25,11 @@ const EVENTS_MAX: u64 = 400_000_000;
 /// A run is repeated only if the budget still has this many times the events of the original run. The margin is needed
 /// because a changed run can have more events.
 const EVENTS_RESERVE_FACTOR: u64 = 2;
+
+/// Any change moves the timing a little, so an outage that grows by less than this has not become longer.
+const OUTAGE_NOISE_MS: f64 = 100.0;
+/// The same for a long outage, as a share of its length.
+const OUTAGE_NOISE_SHARE: f64 = 0.05;
 
 /// The error for a run that was not repeated to its end, because the [`Budget`] ran out or the user interrupted.
 pub(super) struct LeftOut;
@@ -131,6 +138,8 @@ pub(super) struct Experiment<'a, 'b> {
     pub variants: Vec<Variant>,
     /// The results of the checks in each repetition. The list is empty if the simulation failed.
     checks: BTreeMap<Repetition, Vec<Check>>,
+    /// The [`RunDigest::harms`] of each repetition that the simulator finished.
+    harms: BTreeMap<Repetition, Vec<f64>>,
 }
 
 impl<'a, 'b> Experiment<'a, 'b> {
@@ -140,6 +149,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
             original,
             variants: Vec::new(),
             checks: BTreeMap::new(),
+            harms: BTreeMap::new(),
         }
     }
 
@@ -182,6 +192,11 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let results = self.budget.run(&runs.collect_vec(), events);
         for (&repetition, result) in missing.into_iter().zip(results) {
             if let Ok(record) = result {
+                self.harms.extend(
+                    record
+                        .as_ref()
+                        .map(|record| (repetition, record.digest().harms)),
+                );
                 let checks = record.map(|record| record.checks);
                 self.checks.insert(repetition, checks.unwrap_or_default());
             }
@@ -236,41 +251,95 @@ impl<'a, 'b> Experiment<'a, 'b> {
         Ok((retest, Repetition { duration, ..first }))
     }
 
-    /// Returns a [`Remedy`] with the variant's change and no seeds yet. [`Self::add_evidence`] adds the seeds.
-    pub(super) fn remedy(&self, variant: usize) -> Remedy {
+    /// Whether a repetition has a result. The budget may have left it out.
+    pub(super) fn has_run(&self, repetition: &Repetition) -> bool {
+        self.checks.contains_key(repetition)
+    }
+
+    /// Returns the value of the check `id` in each repetition of a variant so far. It is `None` where there is none.
+    pub(super) fn measurements(&self, variant: usize, id: &CheckId) -> Vec<Option<&Measurement>> {
+        let own = self
+            .checks
+            .iter()
+            .filter(|(repetition, _)| repetition.variant == variant);
+        own.map(|(_, checks)| {
+            checks
+                .iter()
+                .find(|check| check.id == *id)?
+                .measurement
+                .as_deref()
+        })
+        .collect()
+    }
+
+    /// Returns the [`Remedy`] for a variant that worked in each of the `pairs`, which are a repetition and its original
+    /// run. It has the side effects: the problems of a repetition that its original did not have, and the price.
+    pub(super) fn remedy(&self, variant: usize, pairs: &[(Repetition, &RunDigest)]) -> Remedy {
+        let problems = pairs.iter().flat_map(|(repetition, original)| {
+            self.checks[repetition]
+                .iter()
+                .filter_map(|check| self.new_problem(check, original))
+        });
+        let durations = pairs.iter().map(|(repetition, _)| repetition.duration);
+        let longer = durations
+            .filter(|&duration| duration > self.original.spec.duration)
+            .max();
+
         Remedy {
             change: self.variants[variant].change.clone(),
-            seeds: Vec::new(),
+            seeds: pairs
+                .iter()
+                .map(|(repetition, _)| repetition.seed)
+                .collect(),
             unconfirmed_by: None,
-            breaks: Vec::new(),
-            longer_duration_ns: None,
+            breaks: problems.unique().collect(),
+            longer_duration_ns: longer.map(SimDuration::as_nanos),
+            price: self.price(variant, pairs),
         }
     }
 
-    /// Records in `remedy` that its change worked in `repetition`. Also records the side effects: any problems of the
-    /// repetition that the `original` run did not have.
-    pub(super) fn add_evidence(
-        &self,
-        remedy: &mut Remedy,
-        repetition: Repetition,
-        original: &RunDigest,
-    ) {
-        remedy.seeds.push(repetition.seed);
-        if repetition.duration > self.original.spec.duration {
-            remedy.longer_duration_ns = Some(repetition.duration.as_nanos());
+    /// Returns the harm that a variant adds in the `pairs` of a repetition and its original run.
+    ///
+    /// One seed can have more harm by chance. So a harm must grow in every seed, or appear where no seed had it.
+    pub(super) fn price(&self, variant: usize, pairs: &[(Repetition, &RunDigest)]) -> Price {
+        // A longer run has more records, and so can have more of the same harm.
+        let is_comparable = pairs
+            .iter()
+            .all(|(repetition, _)| repetition.duration == self.original.spec.duration);
+
+        let mut increases = Vec::new();
+        for (index, &metric) in PRICED.iter().enumerate() {
+            let values = pairs.iter().filter_map(|(repetition, original)| {
+                Some((original.harms[index], self.harms.get(repetition)?[index]))
+            });
+            let before = values.clone().map(|(before, _)| before).fold(0.0, f64::max);
+            let after = values.clone().map(|(_, after)| after).fold(0.0, f64::max);
+
+            let noise = if metric == MetricId::UnavailableMsMax {
+                OUTAGE_NOISE_MS.max(OUTAGE_NOISE_SHARE * before)
+            } else {
+                0.0
+            };
+            let always_grows =
+                is_comparable && values.clone().all(|(before, after)| after > before + noise);
+            if after > before && (before == 0.0 || always_grows) {
+                increases.push(Increase {
+                    metric,
+                    before,
+                    after,
+                });
+            }
         }
 
-        for check in &self.checks[&repetition] {
-            if let Some(name) = self.new_problem(check, original)
-                && !remedy.breaks.contains(&name)
-            {
-                remedy.breaks.push(name);
-            }
+        let changed = &self.variants[variant].cell.spec;
+        Price {
+            increases,
+            lowers_min_isr: Safeguard::MinIsr.is_lowered(&self.original.spec, changed),
         }
     }
 
     /// Returns the name to report for a `check` of a repeated run, if it shows a problem that the `original` run did
-    /// not have: a violation, dropped records, or a check that is no longer tested.
+    /// not have: a violation, or a check that is no longer tested.
     fn new_problem(&self, check: &Check, original: &RunDigest) -> Option<String> {
         let name = &check.name;
         // In a fuzzed scenario, an untested check is normal: a random fault can have no effect, and a run can end
@@ -281,9 +350,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
 
         match check.id {
             _ if original.violates(&check.id) => None,
-            CheckId::Harm(metric) => DROPPED_RECORDS
-                .contains(&metric)
-                .then(|| format!("{name} == 0")),
+            CheckId::Harm(_) => None,
             CheckId::Fault(_) => has_lost_test.then(|| format!("the fault {name} happens")),
             _ => (check.status == Status::Violated || has_lost_test).then(|| name.clone()),
         }
@@ -297,13 +364,17 @@ impl<'a, 'b> Experiment<'a, 'b> {
         id: &CheckId,
         runs: &[&RunDigest],
     ) -> Result<Option<Remedy>, LeftOut> {
-        let mut remedy = self.remedy(variant);
-        for run in runs {
+        let mut pairs = Vec::new();
+        let mut unconfirmed_by = None;
+        for &run in runs {
             match self.retest(variant, id, run)? {
-                (Retest::Gone, repetition) => self.add_evidence(&mut remedy, repetition, run),
-                _ => remedy.unconfirmed_by = Some(run.seed),
+                (Retest::Gone, repetition) => pairs.push((repetition, run)),
+                _ => unconfirmed_by = Some(run.seed),
             }
         }
-        Ok((!remedy.seeds.is_empty()).then_some(remedy))
+        Ok((!pairs.is_empty()).then(|| Remedy {
+            unconfirmed_by,
+            ..self.remedy(variant, &pairs)
+        }))
     }
 }

@@ -22,11 +22,13 @@ const BATCH_SEEDS: usize = 6;
 /// The settings, ISR rule and defects that the user has changed in one cell, prepared for undoing them one at a time.
 pub(super) struct UsersChanges {
     /// Indexes into [`Experiment::variants`]. Each of these variants undoes one change.
-    variants: Vec<usize>,
+    pub variants: Vec<usize>,
     untried: Vec<Untried>,
     /// The sample: runs of the original cell with consecutive seeds, which show how often a check fails. It starts with
     /// the user's seeds, and [`Experiment::sample`] extends it.
-    sample: Vec<RunDigest>,
+    pub sample: Vec<RunDigest>,
+    /// The number of runs in the sample that the command itself has done.
+    users_runs: usize,
 }
 
 impl Experiment<'_, '_> {
@@ -79,6 +81,7 @@ impl Experiment<'_, '_> {
         UsersChanges {
             variants,
             untried,
+            users_runs: first_runs.len(),
             sample: first_runs,
         }
     }
@@ -202,7 +205,7 @@ impl Experiment<'_, '_> {
         runs: &[RunDigest],
     ) -> Result<Option<Remedy>, LeftOut> {
         let all = sample.iter().chain(runs).unique_by(|run| run.seed);
-        let mut remedy = self.remedy(variant);
+        let mut pairs = Vec::new();
 
         for batch in all.collect_vec().chunks(BATCH_SEEDS) {
             let repetitions = batch.iter().map(|run| self.repetition(variant, run.seed));
@@ -210,33 +213,38 @@ impl Experiment<'_, '_> {
 
             for run in batch {
                 // A seed that passed originally may now leave the check untested. That does not reject the variant, but
-                // `add_evidence` reports it as a side effect.
+                // the remedy reports it as a side effect.
                 let (retest, repetition) = self.retest(variant, id, run)?;
                 let works =
                     retest == Retest::Gone || (retest != Retest::Failed && !run.violates(id));
                 if !works {
                     return Ok(None);
                 }
-                self.add_evidence(&mut remedy, repetition, run);
+                pairs.push((repetition, *run));
             }
         }
-        Ok(Some(remedy))
+        Ok(Some(self.remedy(variant, &pairs)))
+    }
+
+    /// Returns the index and the value of an expectation about one metric. With more, each run may report another one.
+    pub(super) fn single_value<'c>(&self, check: &'c Check) -> Option<(usize, &'c Measurement)> {
+        let index = check.id.expectation()?;
+        let has_one_metric = self.original.scenario.expectations()[index].metrics().len() == 1;
+        Some((
+            index,
+            check.measurement.as_deref().filter(|_| has_one_metric)?,
+        ))
     }
 
     /// Returns how often `check` has failed in the sample so far, and the median and the worst value of its metric.
     pub(super) fn summarise(&self, changes: &UsersChanges, check: &Check) -> SeedSample {
         let sample = &changes.sample;
-        // Compare values only if the expectation has one metric. Otherwise each run may report a different metric.
-        let has_one_value = |&index: &usize| {
-            let expectation = &self.original.scenario.expectations()[index];
-            expectation.metrics().len() == 1
-        };
-        let index = check.id.expectation().filter(has_one_value);
-        let spread = index.zip(check.measurement.as_deref());
+        let spread = self.single_value(check);
 
         SeedSample {
             first_seed: sample[0].seed,
             runs: sample.len() as u64,
+            runs_added: (sample.len() - changes.users_runs) as u64,
             runs_failed: failures(sample, &check.id) as u64,
             spread: spread.and_then(|(index, quoted)| spread_of(sample, index, quoted)),
         }
@@ -249,6 +257,7 @@ fn change_of(reversal: Reversal) -> RunDifference {
         key,
         from,
         to,
+        is_property,
         kind,
         ..
     } = reversal;
@@ -259,6 +268,7 @@ fn change_of(reversal: Reversal) -> RunDifference {
             from,
             to,
             is_lowered: kind == ReversalKind::Lowered,
+            is_property,
         },
     }
 }
@@ -278,8 +288,7 @@ fn spread_of(runs: &[RunDigest], index: usize, quoted: &Measurement) -> Option<S
         ..quoted.clone()
     };
     let values: Option<Vec<f64>> = runs.iter().map(|run| run.value(index)).collect();
-    let values = values?.into_iter().sorted_by(f64::total_cmp).collect_vec();
-    let median = values[(values.len() - 1) / 2].midpoint(values[values.len() / 2]);
+    let median = median(values?)?;
 
     let id = CheckId::Expectation(index);
     let failed = runs.iter().filter(|run| run.violates(&id));
@@ -289,6 +298,13 @@ fn spread_of(runs: &[RunDigest], index: usize, quoted: &Measurement) -> Option<S
         median: with_value(median),
         worst,
     })
+}
+
+/// Returns the median of some values; `None` if there are none.
+pub(super) fn median(mut values: Vec<f64>) -> Option<f64> {
+    values.sort_by(f64::total_cmp);
+    let upper = values.get(values.len() / 2)?;
+    Some(values[(values.len() - 1) / 2].midpoint(*upper))
 }
 
 /// Whether both changes undo the same value of the same setting. They may restore different earlier values.

@@ -379,6 +379,8 @@ pub struct Campaign {
     /// The number of finished seeds. The classic sequences do not count.
     pub(super) runs: usize,
     pub(super) runs_failed: u64,
+    /// The number of seeds with a finding, even an allowed one.
+    pub(super) runs_with_findings: u64,
     pub(super) events: u64,
     pub(super) classics: Vec<ClassicResult>,
     /// Whether all classic sequences have run. Otherwise a resumed campaign repeats them.
@@ -474,6 +476,13 @@ impl Campaign {
             let fails = |check: &Check| check.outcome(plan.strictness()).is_failure();
             if run.checks.iter().any(fails) {
                 self.runs_failed += 1;
+            }
+            if run
+                .checks
+                .iter()
+                .any(|check| fails(check) || Finding::of(check).is_some())
+            {
+                self.runs_with_findings += 1;
             }
             if !run.visits.is_empty() {
                 self.discoveries

@@ -281,6 +281,7 @@ impl Fuzzer {
         let mut states = BTreeSet::new();
         let mut classics = Vec::new();
         let mut events = 0;
+        let mut runs_with_findings = 0;
 
         for campaign in campaigns {
             let (number, campaign) = campaign?;
@@ -291,6 +292,7 @@ impl Fuzzer {
             states.extend(campaign.states().map(AbstractState));
             classics.extend(campaign.classics);
             events += campaign.events;
+            runs_with_findings += campaign.runs_with_findings;
             for total in campaign.checks {
                 total.add_to(totals);
             }
@@ -320,6 +322,7 @@ impl Fuzzer {
             .iter()
             .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
         results.search = Some(FuzzFindings {
+            runs_with_findings,
             classics,
             events,
             states: states.len(),

@@ -3,6 +3,9 @@
 //! A *path* leads from the root of the file to a value, as in `topic`, 0, `partitions`. The removal works from the
 //! root down: it first tries to drop a whole table or list, and visits the content only if that must stay.
 
+use std::collections::BTreeSet;
+
+use isrlab_scenarios::Safeguard;
 use isrlab_scenarios::file::ScenarioFile;
 use toml::Value;
 
@@ -71,7 +74,9 @@ fn remove_within(search: &mut ShrinkState<'_>, path: Vec<PathElement>) {
 
                 // Removing all of `[settings]` would remove the promises in it too.
                 let has_promise = search.keeps_promises && key == "settings";
-                let is_removed = !has_promise && remove_key(search, &path, key);
+                let is_removed = !has_promise
+                    && !is_users_safeguard(search, &path, key, value)
+                    && remove_key(search, &path, key);
                 if !is_removed && has_children(value) {
                     remove_within(search, child(PathElement::Key(key.clone())));
                 }
@@ -105,6 +110,49 @@ fn must_stay(search: &ShrinkState<'_>, path: &[PathElement], key: &str) -> bool 
     KEPT.contains(&key)
         || (search.keeps_promises && PROMISES.contains(&key))
         || (search.keeps_settings && is_setting(path, key))
+}
+
+/// Whether the user has set a key of the table at `path`, and its removal would weaken a [`Safeguard`].
+///
+/// The example would then lose records for a reason that the user's cluster does not have.
+fn is_users_safeguard(
+    search: &ShrinkState<'_>,
+    path: &[PathElement],
+    key: &str,
+    value: &Value,
+) -> bool {
+    let is_users = |key: &str| search.users_keys.contains(key);
+    let has_users_key = match value {
+        Value::Table(table) => table.keys().any(|key| is_users(key)),
+        // Whole topics and clients can go.
+        Value::Array(_) => false,
+        _ => is_users(key),
+    };
+    if !has_users_key {
+        return false;
+    }
+
+    let mut file = search.file().clone();
+    edit(&mut file, path, |table| table.as_table_mut()?.remove(key));
+    let without = search
+        .best
+        .with_file(file)
+        .and_then(|scenario| scenario.cluster_spec(&scenario.profiles()[0]));
+    without.is_ok_and(|cluster| !Safeguard::all_kept(&search.spec(), &cluster))
+}
+
+/// Returns the names of the settings of brokers, topics and clients in a file.
+pub(crate) fn setting_names(file: &ScenarioFile) -> BTreeSet<String> {
+    let root = to_value(file);
+    let sections = ["topic", "producer", "consumer", "share-group", "mirror"];
+    let tables = sections
+        .iter()
+        .filter_map(|section| root.get(section)?.as_array())
+        .flatten();
+    let tables = tables
+        .chain(root.get("settings"))
+        .filter_map(Value::as_table);
+    tables.flat_map(|table| table.keys().cloned()).collect()
 }
 
 /// Whether a key of the table at `path` counts as a setting.

@@ -149,10 +149,14 @@ impl Shrunk {
 /// Returns the smallest scenario found that has `finding` under `profile`. After an interrupt, it
 /// returns the best so far. Progress counts towards the limit of 4,000 runs.
 ///
+/// `own` is the user's scenario: `scenario` itself, or the one from which the fuzzer has drawn it. The result keeps each
+/// of its settings that protects records.
+///
 /// # Errors
 /// If the scenario cannot be run, or does not have the finding.
 pub fn shrink(
     scenario: &Scenario,
+    own: &Scenario,
     profile: &Profile,
     finding: &Finding,
     control: Control<'_>,
@@ -171,6 +175,7 @@ pub fn shrink(
     search.keeps_promises = oracle.has_unknown_cause();
     // An expectation or invariant is a statement about the user's own settings.
     search.keeps_settings = finding.kind.is_users();
+    search.users_keys = keys::setting_names(own.file());
 
     if !finding.kind.is_users() {
         times::add_slack(&mut search);

@@ -4,7 +4,7 @@
 //! other seeds with which it fails too. A [`SeedQuorum`] sets the lowest score that is accepted, so that shrinking does
 //! not turn a reliable failure into one that needs lucky timing.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -40,6 +40,8 @@ pub(crate) struct ShrinkState<'a> {
     pub keeps_promises: bool,
     /// Whether all settings of the brokers, links, topics and clients must stay.
     pub keeps_settings: bool,
+    /// The names of the settings in the user's scenario. Those among them that protect records must stay.
+    pub users_keys: BTreeSet<String>,
     /// The faults that got another kind. A later pass can have removed them.
     pub replaced_faults: Vec<ReplacedFault>,
     /// Whether a scenario fails in the wanted way with a seed.
@@ -68,6 +70,7 @@ impl<'a> ShrinkState<'a> {
             best: start,
             keeps_promises: false,
             keeps_settings: false,
+            users_keys: BTreeSet::new(),
             replaced_faults: Vec::new(),
             fails,
             tried: HashSet::new(),

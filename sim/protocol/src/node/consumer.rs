@@ -784,9 +784,15 @@ impl Consumer {
 
         let has_jumped = to != from + result.records();
         if has_jumped {
+            let wanted = match from {
+                UNKNOWN_OFFSET => reset_offset(&self.client, 0..to),
+                offset => offset,
+            };
             cx.emit(NodeEvent::ConsumerMoved {
                 partition: result.partition,
-                is_rewind: to < from,
+                consumer: self.id,
+                from: wanted,
+                to,
             });
         }
         if to != from {

@@ -233,8 +233,12 @@ pub enum NodeEvent<'a> {
     ConsumerMoved {
         /// The partition of the position.
         partition: PartitionIndex,
-        /// Whether the consumer continues at an earlier offset.
-        is_rewind: bool,
+        /// The index of the consumer.
+        consumer: u32,
+        /// The offset that it wanted next. Without a position, the one that `auto.offset.reset` gives if nothing is deleted.
+        from: Offset,
+        /// The offset at which it continues.
+        to: Offset,
     },
 
     /// Something has happened that can keep a partition from recovering.
@@ -316,5 +320,7 @@ named_enum! {
         Paused = "paused",
         /// The process continues after a pause.
         Resumed = "resumed",
+        /// The process met a fatal error while it started. Only the logs of real brokers show this.
+        StartFailed = "start-failed",
     }
 }

@@ -185,6 +185,7 @@ mod tests {
                 high_watermark: 10,
                 stored_write: 0,
                 first_offset: 5,
+                deleted_before_start: 0,
                 starts_at_end: false,
                 acknowledged: 0,
                 finished: 0,

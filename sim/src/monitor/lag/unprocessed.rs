@@ -46,6 +46,7 @@ impl Unprocessed {
         if !state.starts_at_end && !passed.is_empty() && self.open.backlog_in(passed) > 0 {
             self.has_deleted = true;
         }
+        self.has_deleted |= state.deleted_before_start > 0;
         self.start = state.leader.start_offset();
     }
 
@@ -85,6 +86,6 @@ impl Unprocessed {
         let passed: i64 = finished
             .map(|range| open_in(range.start.max(log.start), range.end))
             .sum();
-        self.closed + open_in(0, log.start) + passed
+        state.deleted_before_start + self.closed + open_in(0, log.start) + passed
     }
 }

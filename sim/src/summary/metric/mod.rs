@@ -233,6 +233,10 @@ impl Premise {
         sentence: "a consumer read a record",
         holds: |summary| summary.history.reads.read > 0,
     };
+    const WANTED_RECORDS: Premise = Premise {
+        sentence: "a consumer read a record, or retention deleted one that it wanted",
+        holds: |summary| summary.history.reads.read + summary.history.reads.expired > 0,
+    };
 }
 
 /// The result of a metric in one run, as expectations compare it.
@@ -281,10 +285,19 @@ pub enum MetricReading {
     },
 }
 
+/// How readily reports show a metric. The more prominent variant sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Prominence {
+    /// A summary can show it without being asked.
+    Main,
+    /// A summary shows it only if an expectation or `--plot` names it.
+    Detail,
+}
+
 /// The statistic that represents a metric over several seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OverSeeds {
-    /// The mean, with its confidence interval.
+    /// The mean, with its confidence interval. Reports show a loss by its maximum instead.
     Mean,
     /// The largest value, for a metric that is itself a maximum.
     Max,
@@ -357,8 +370,10 @@ pub struct Metric {
     pub id: MetricId,
     /// The name in scenarios and as a column of `summary.csv`.
     pub name: &'static str,
-    /// The name in reports and figures; `None` if they show `name`.
-    pub label: Option<&'static str>,
+    /// The name in reports and figures, in plain words.
+    pub label: &'static str,
+    /// Whether summaries can show it without being asked.
+    pub prominence: Prominence,
     /// The unit in which its values are written and compared.
     pub unit: MetricUnit,
     /// How grids and figures combine its values.
@@ -470,8 +485,7 @@ mod tests {
             assert!(
                 METRICS[..index]
                     .iter()
-                    .all(|other| other.name != metric.name
-                        && (other.label.is_none() || other.label != metric.label)),
+                    .all(|other| other.name != metric.name && other.label != metric.label),
                 "{}",
                 metric.name
             );
@@ -484,6 +498,7 @@ mod tests {
                 metric.name
             );
             assert!(metric.doc.ends_with('.'), "{}", metric.name);
+            assert!(!metric.label.contains('_'), "{}", metric.name);
         }
         assert!(Metric::find("isr_flaps").is_some() && Metric::find("flap").is_none());
     }

@@ -22,7 +22,7 @@ impl ZooKeeperController {
     }
 
     /// Starts to move a partition to other replicas. It keeps the old ones until all new ones are
-    /// in the ISR.
+    /// in the ISR. Before 2.4, a request for the current replicas is ignored.
     ///
     /// # Errors
     /// If the partition is unknown. From 2.4 on, if an added replica is not live. Before, if a
@@ -38,6 +38,9 @@ impl ZooKeeperController {
             .ok_or(ControllerError::UnknownTopicOrPartition)?;
         if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
             return Err(ControllerError::ReassignmentInProgress);
+        }
+        if current.replicas[..] == *replicas && !self.rules.replaces_reassignments {
+            return Ok(());
         }
 
         let original = without(&current.replicas, &current.adding);

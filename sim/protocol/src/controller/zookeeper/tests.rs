@@ -562,6 +562,16 @@ fn a_reassignment_needs_live_replicas() {
 }
 
 #[test]
+fn an_old_controller_ignores_a_reassignment_to_the_same_replicas() {
+    let mut controller = controller((0, 10));
+    let before = controller.partition(FIRST).cloned();
+
+    controller.reassign(FIRST, &brokers(&[0, 1, 2])).unwrap();
+    controller.run_tasks(TimeMs(100));
+    assert_eq!(controller.partition(FIRST).cloned(), before);
+}
+
+#[test]
 fn removed_replicas_leave_the_assignment_before_the_isr() {
     let mut controller = ZooKeeper(controller((2, 6)));
     controller

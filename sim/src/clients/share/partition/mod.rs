@@ -141,6 +141,8 @@ pub(super) struct Partition {
     awaits_reset: bool,
     /// The first offset that the group is meant to read; see [`ShareView::first_offset`].
     first_offset: Offset,
+    /// See [`ShareView::deleted_before_start`].
+    deleted_before_start: i64,
     /// The last fetch offset, whose position in the log the leader has cached.
     pub cached_offset: Option<Offset>,
     /// The time of the next check for expired locks, if any.
@@ -206,6 +208,7 @@ impl Partition {
             has_started: false,
             awaits_reset: false,
             first_offset: 0,
+            deleted_before_start: 0,
             cached_offset: None,
             lock_check_at: None,
             counts: ShareCounts::default(),
@@ -247,6 +250,7 @@ impl Partition {
             high_watermark: self.log.high_watermark,
             stored_write: self.stored_write,
             first_offset: self.first_offset,
+            deleted_before_start: self.deleted_before_start,
             starts_at_end: (!self.has_started || self.awaits_reset)
                 && self.persisted.start_offset() == UNINITIALIZED_OFFSET
                 && self.spec.offset_reset == Some(OffsetReset::Latest),
@@ -393,6 +397,11 @@ impl Partition {
             Some(OffsetReset::Latest) => self.log.high_watermark,
             _ => self.log_start(),
         };
+        let wants_all = self.spec.offset_reset == Some(OffsetReset::Earliest)
+            && self.persisted.start_offset() == UNINITIALIZED_OFFSET;
+        if wants_all && !self.has_started {
+            self.deleted_before_start = self.log.start;
+        }
         let read = self.persisted.read(self.leader_epoch);
         self.leader
             .initialize(read, reset_offset)
