@@ -16,6 +16,7 @@ pub(crate) mod real;
 pub(crate) mod results;
 pub(crate) mod run;
 pub(crate) mod settling;
+mod slashes;
 pub(crate) mod statistic;
 pub(crate) mod sweep;
 mod throttle_lists;

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
-use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
 use ownership::has_broken_stamp;
@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 pub use crate::execution::command_kind::CommandKind;
+pub use crate::execution::slashes::with_slashes;
 use crate::{ExitCode, Plan, RunError, VERSION};
 
 /// The page that every command writes.
@@ -103,15 +104,6 @@ pub enum Replace {
     AnyResults,
     /// Any results, even edited ones, and files of the user that have the name of a new result.
     AnyFile,
-}
-
-/// Returns a path with `/` between its parts. Windows accepts that too, and every shell takes it without quotes.
-pub fn with_slashes(path: &Path) -> PathBuf {
-    // A path that starts with `\\?\` or names a server needs its backslashes.
-    match path.to_str() {
-        Some(text) if !text.starts_with(r"\\") => text.replace(MAIN_SEPARATOR, "/").into(),
-        _ => path.to_owned(),
-    }
 }
 
 /// A folder that this process alone writes to.

@@ -18,6 +18,7 @@ use isrlab_scenarios::{Layer, LayerKind};
 use isrlab_sim::engine::SimDuration;
 
 use super::{Plan, Seeds};
+use crate::execution::slashes::with_slashes;
 use crate::{Check, CheckTotal, Status};
 
 /// The trace of a violated invariant begins this long before the violation.
@@ -206,9 +207,7 @@ pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> S
 
 /// Returns a path as a command has it, so that it needs no quotes on Windows.
 fn typed_path(path: &str) -> String {
-    crate::folder::with_slashes(path.as_ref())
-        .display()
-        .to_string()
+    with_slashes(path.as_ref()).display().to_string()
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.
