@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
-use isrlab_runner::folder::Manifest;
+use isrlab_runner::folder::{Manifest, typed_path};
 use isrlab_scenarios::file::ProfileName;
 use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, OutsideFiles, Scenario, key_value};
 
@@ -17,7 +17,7 @@ use crate::output;
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct ScenarioArgs {
     /// Name of a built-in scenario (see `isrlab list`), or a scenario file
-    #[arg(required = true, value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new().map(with_slashes))]
+    #[arg(required = true, value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new().map(|reference| typed_path(&reference)))]
     pub scenario: Option<String>,
     /// The Kafka behaviour to simulate: a version such as kafka-3.9 or kafka-3.9.1, or an ISR rule such as
     /// pre-4485. Repeat it to compare several. `isrlab list --profiles` shows all [default: the scenario's]
@@ -101,13 +101,6 @@ impl ScenarioArgs {
         }
         args
     }
-}
-
-/// Gives a reference one spelling on Windows, so that a printed command continues the same results.
-fn with_slashes(reference: String) -> String {
-    isrlab_runner::folder::with_slashes(reference.as_ref())
-        .display()
-        .to_string()
 }
 
 /// Whether the Python package wrote this file from a dictionary or a text. Paths in it start from the working folder.

@@ -10,3 +10,9 @@ pub fn with_slashes(path: &Path) -> PathBuf {
         _ => path.to_owned(),
     }
 }
+
+/// Like [`with_slashes`], for a path in a command. So a printed command needs no quotes on Windows, and continues
+/// the same results.
+pub fn typed_path(path: &str) -> String {
+    with_slashes(path.as_ref()).display().to_string()
+}

@@ -97,14 +97,15 @@ fn main_bottleneck(run: &RunDetails) -> Vec<String> {
 ///
 /// A copy passes both throttles. Its bursts can exceed the higher one, although the lower one sets its pace.
 fn is_higher_throttle(run: &RunDetails, bottleneck: &Bottleneck) -> bool {
-    let rates = ThrottleSide::ALL.map(|side| run.spec.replication.throttled_rate(side));
-    let [Some(first), Some(second)] = rates else {
-        return false;
+    let rate = |side| run.spec.replication.throttled_rate(side);
+    let higher = match (rate(ThrottleSide::Leader), rate(ThrottleSide::Follower)) {
+        (Some(leader), Some(follower)) if leader > follower => ThrottleSide::Leader,
+        (Some(leader), Some(follower)) if follower > leader => ThrottleSide::Follower,
+        _ => return false,
     };
-    let higher = ThrottleSide::ALL[usize::from(second > first)];
 
     let setting = bottleneck.setting.as_deref().unwrap_or_default();
-    first != second && setting.starts_with(&format!("{higher}."))
+    setting.starts_with(&format!("{higher}."))
 }
 
 /// Returns the clauses below the table of bottlenecks.

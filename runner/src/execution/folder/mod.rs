@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 pub use crate::execution::command_kind::CommandKind;
-pub use crate::execution::slashes::with_slashes;
+pub use crate::execution::slashes::{typed_path, with_slashes};
 use crate::{ExitCode, Plan, RunError, VERSION};
 
 /// The page that every command writes.

@@ -18,7 +18,7 @@ use isrlab_scenarios::{Layer, LayerKind};
 use isrlab_sim::engine::SimDuration;
 
 use super::{Plan, Seeds};
-use crate::execution::slashes::with_slashes;
+use crate::execution::slashes::typed_path;
 use crate::{Check, CheckTotal, Status};
 
 /// The trace of a violated invariant begins this long before the violation.
@@ -203,11 +203,6 @@ fn is_pipe(path: &str) -> bool {
 pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
     let values = values.into_iter().map(|value| quoted(&value.to_string()));
     values.map(|value| format!(" {name} {value}")).collect()
-}
-
-/// Returns a path as a command has it, so that it needs no quotes on Windows.
-fn typed_path(path: &str) -> String {
-    with_slashes(path.as_ref()).display().to_string()
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.
