@@ -181,6 +181,16 @@ fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
     }
 }
 
+/// The case itself expects the loss with the fix.
+#[test]
+fn a_reassignment_that_does_not_wait_for_min_isr_escapes_its_cancellation() {
+    let text = include_str!("../cases/failover/one-move-cancelled.toml");
+    let mut without_fix = causes(&text.replace("\nfixed = ", "\n# "));
+    without_fix.dedup();
+    // The removed replica stays in the ELR. That is only a risk.
+    assert_eq!(without_fix, ["removed-replica-elected"]);
+}
+
 #[test]
 fn a_copy_that_a_cancellation_deletes_is_not_blamed_on_a_completed_reassignment() {
     let text =
