@@ -11,6 +11,9 @@ use crate::links::anchor;
 
 const LIST: &str = "docs/findings/fuzzing.md";
 
+/// The bugs that `RELEASING.md` asks to report, although no stored run has their fix.
+const REPORTED_WITHOUT_REMEDY: [&str; 2] = ["reassigned-below-min-isr", "cleared-elr"];
+
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).expect(path)
 }
@@ -23,6 +26,7 @@ struct Bug {
     /// Starts with its kind, such as "Loss:".
     effect: String,
     needs: String,
+    found_by: String,
     is_known: bool,
     evidence: String,
 }
@@ -30,7 +34,7 @@ struct Bug {
 impl Bug {
     fn parse(row: &str) -> Bug {
         let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
-        let [link, effect, needs, _versions, _found_by, known, evidence] = cells[..] else {
+        let [link, effect, needs, _versions, found_by, known, evidence] = cells[..] else {
             panic!("a row needs seven cells: {row}");
         };
         let (name, target) = link.split_once("](").unwrap();
@@ -39,6 +43,7 @@ impl Bug {
             page: linked_text(target.trim_end_matches(')')),
             effect: effect.to_owned(),
             needs: needs.to_owned(),
+            found_by: found_by.to_owned(),
             is_known: known != "not found",
             evidence: evidence.to_owned(),
         }
@@ -46,6 +51,11 @@ impl Bug {
 
     fn has_command(&self) -> bool {
         self.evidence.contains("command")
+    }
+
+    /// Whether the simulator or a model found this bug.
+    fn is_found_by_isrlab(&self) -> bool {
+        ["simulator", "model"].contains(&self.found_by.as_str())
     }
 
     /// Whether one command makes Kafka lose acknowledged records, without a failed disk.
@@ -267,6 +277,10 @@ fn each_bug_to_report_has_one_run_with_a_remedy_and_without_a_violation() {
     for bug in bugs().into_iter().filter(Bug::is_to_report) {
         let runs = bug.stored_runs();
         let fixed: Vec<&StoredRun> = runs.iter().filter(|run| run.remedy.is_some()).collect();
+        if REPORTED_WITHOUT_REMEDY.contains(&bug.name.as_str()) {
+            assert!(fixed.is_empty(), "{} now has such a run", bug.name);
+            continue;
+        }
         assert_eq!(fixed.len(), 1, "{}", bug.name);
         assert!(!fixed[0].has_violation, "{}", bug.name);
         assert!(!fixed[0].log.is_empty(), "{}", bug.name);
@@ -322,6 +336,7 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
 
     let losses = count(Bug::is_worst_loss);
     let repeatable_known = count(|bug| bug.is_known && bug.has_command());
+    let found_by_isrlab = count(|bug| bug.is_found_by_isrlab() && bug.has_command());
 
     let in_list = [
         format!("lists {listed} bugs. You can reproduce {repeatable} of them"),
@@ -331,7 +346,8 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
     let in_readme = [
         format!("[{repeatable} bugs]({LIST})"),
         format!("{losses} of them lose records without a failed disk"),
-        format!("none of the {repeatable} bugs yet, and at least {repeatable_known} were already"),
+        format!("The simulator or a model found {found_by_isrlab} of the {repeatable} bugs"),
+        format!("At least {repeatable_known} were partly or fully known"),
     ];
 
     assert_says(LIST, &in_list);
@@ -350,7 +366,10 @@ fn the_list_is_ordered_by_harm() {
 fn the_worst_bugs_are_to_be_reported() {
     for bug in bugs() {
         let is_serious = bug.is_worst_loss() || bug.harm() == "Resignation";
-        assert!(bug.is_to_report() || !is_serious, "{}", bug.name);
+        let is_named = REPORTED_WITHOUT_REMEDY.contains(&bug.name.as_str());
+        if is_serious || is_named {
+            assert!(bug.is_to_report(), "{}", bug.name);
+        }
     }
 }
 
