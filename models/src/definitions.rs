@@ -118,6 +118,11 @@ impl Definitions {
         !self.rules.is_empty()
     }
 
+    /// Returns the names of the user's ISR rules.
+    pub fn isr_rule_names(&self) -> impl Iterator<Item = &str> {
+        self.rules.iter().map(|(table, _)| table.name())
+    }
+
     /// Whether there is an ISR rule or a formula of the user.
     pub fn has_rules(&self) -> bool {
         !(self.rules.is_empty() && self.formulas.is_empty())

@@ -24,6 +24,7 @@ pub enum ReplayError {
 }
 
 /// Returns a step of a counterexample as a paragraph of `about`. The playground reads the time from it.
-pub(crate) fn timed_step(at: SimDuration, number: usize, action: &str) -> String {
-    format!("At {at}, {action} (step {number}).\n\n")
+pub(crate) fn timed_step(at: SimDuration, number: Option<usize>, action: &str) -> String {
+    let step = number.map_or(String::new(), |number| format!(" (step {number})"));
+    format!("At {at}, {action}{step}.\n\n")
 }

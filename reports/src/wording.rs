@@ -100,6 +100,13 @@ pub(crate) fn measured_value(measurement: &Measurement) -> String {
     number + &unit_suffix(&measurement.unit)
 }
 
+/// Formats the limit of a [`Measurement`], such as `15 s`, or its range, such as `5 s to 15 s`.
+pub(crate) fn limit(measurement: &Measurement) -> String {
+    let unit = unit_suffix(&measurement.unit);
+    let with_unit = |limit: &f64| human::with_separators(limit.to_string()) + &unit;
+    measurement.limits.iter().map(with_unit).join(" to ")
+}
+
 /// Returns the text that follows a number, for the unit of a [`Measurement`].
 fn unit_suffix(unit: &str) -> String {
     match unit {
@@ -145,11 +152,9 @@ pub(crate) fn measurement(measurement: &Measurement, sentence: &str, among: Amon
     };
     let number = measured_value(measurement);
 
-    let unit = unit_suffix(&measurement.unit);
-    let with_unit = |limit: &f64| human::with_separators(limit.to_string()) + &unit;
-    let limit = limits.iter().map(with_unit).join(" to ");
+    let limit = limit(measurement);
     let words = format!(" {} ", sentence.replace(", ", " ").replace([';', ':'], " "));
-    if !unit.is_empty() && words.contains(&format!(" {limit} ")) {
+    if !measurement.unit.is_empty() && words.contains(&format!(" {limit} ")) {
         return format!("{qualifier}{number}");
     }
 

@@ -23,7 +23,7 @@ use isrlab_protocol::formula::ReaderKind;
 use isrlab_protocol::membership::IsrRule;
 use itertools::Itertools;
 
-use crate::build::rules::OwnRule;
+use crate::build::rules::{OwnRule, ProfileError};
 use crate::diagnostic::LoadError;
 use crate::kafka::ELR;
 use crate::rule_file::RuleFile;
@@ -158,11 +158,10 @@ impl Changes {
             return Ok(named);
         }
 
-        let mut combined = Vec::new();
-        for base in &named {
-            combined.extend(added.iter().map(|rule| rule.on(base)));
-        }
-        Ok(combined)
+        let pairs = named.iter().cartesian_product(added);
+        pairs
+            .map(|(profile, rule)| rule.on_named(profile).map_err(refused_profile))
+            .collect()
     }
 
     /// Adds a profile `BASE+RULE` for each rule that is written in Rust.
@@ -253,8 +252,11 @@ fn check_formulas_are_used(scenario: &Scenario) -> Result<(), LoadError> {
 }
 
 fn resolve(scenario: &Scenario, name: &str) -> Result<Profile, LoadError> {
-    let profile = scenario.profile(name);
-    profile.map_err(|error| LoadError::in_file("--profile", error.to_string(), None))
+    scenario.profile(name).map_err(refused_profile)
+}
+
+fn refused_profile(error: ProfileError) -> LoadError {
+    LoadError::in_file("--profile", error.to_string(), None)
 }
 
 /// Splits the argument of `--set` at its first `=`, and trims both parts.

@@ -160,6 +160,7 @@ pub fn rule_library() -> &'static [LibraryEntry] {
         "rejoin-wait",
         "kip-501",
         "kafka-19996-fix",
+        "hold-needed",
     ]
 }
 

@@ -247,7 +247,15 @@ fn trial_command(values: &ParameterValues) -> Option<String> {
             command += &option_text("set", argument);
         }
     }
-    Some(command + &version_options(values) + " --strict")
+
+    // The trial compares each rule with the version below it, so both must be named.
+    for version in versions(values) {
+        command += &format!(" --profile {version}");
+        for name in values.definitions.isr_rule_names() {
+            command += &format!(" --profile {version}+{name}");
+        }
+    }
+    Some(command + " --strict")
 }
 
 /// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
@@ -263,7 +271,9 @@ fn fuzz_command(values: &ParameterValues, results: &FamilyResults) -> Option<Str
         }
     }
 
-    command += &version_options(values);
+    for version in versions(values) {
+        command += &format!(" --profile {version}");
+    }
 
     // A simulation has no `--gap`. In it, a follower keeps up if it fetches twice in the lag time.
     if results.has_short_gap {
@@ -272,8 +282,8 @@ fn fuzz_command(values: &ParameterValues, results: &FamilyResults) -> Option<Str
     Some(command)
 }
 
-/// Returns a `--profile` for each selected Kafka version. A bare ISR rule is left out, because it has no modern controller.
-fn version_options(values: &ParameterValues) -> String {
+/// Returns the names of the selected Kafka versions. A bare ISR rule is left out, because it has no modern controller.
+fn versions(values: &ParameterValues) -> Vec<&str> {
     let profiles = values.names("profile").into_iter();
     let bases = profiles.filter_map(|name| name.split('+').next());
     let is_version = |base: &&str| {
@@ -281,10 +291,7 @@ fn version_options(values: &ParameterValues) -> String {
             .iter()
             .any(|version| version.name() == *base)
     };
-    let versions = bases.unique().filter(is_version);
-    versions
-        .map(|version| format!(" --profile {version}"))
-        .join("")
+    bases.unique().filter(is_version).collect()
 }
 
 /// Formats an option for a shell, with a leading space.
@@ -326,14 +333,22 @@ fn view(common: &Common) -> CheckView {
 }
 
 /// Writes the file of `--save`, and returns its path.
+///
+/// The simulator cannot replay every run. So this takes the first run that it can, among the most important results.
 fn save(results: &FamilyResults, file: &Path) -> Result<PathBuf, RunError> {
-    let scenario = results
+    let refused = |reason: &str| RunError::refused(format!("--save: {reason}"));
+    let mut runs = results
         .selected_cells()
-        .find_map(|cell| results.scenario(cell).transpose())
-        .ok_or_else(|| {
-            RunError::refused("--save: there is no counterexample to the selected properties")
-        })?
-        .map_err(|error| RunError::refused(format!("--save: {error}")))?;
+        .filter_map(|cell| Some((cell.rank(), results.scenario(cell).transpose()?)));
+    let (first_rank, first) = runs
+        .next()
+        .ok_or_else(|| refused("there is no counterexample to the selected properties"))?;
+
+    let scenario = first.or_else(|error| {
+        let mut alternatives = runs.take_while(|(rank, _)| *rank == first_rank);
+        let savable = alternatives.find_map(|(_, scenario)| scenario.ok());
+        savable.ok_or_else(|| refused(&error.to_string()))
+    })?;
     AtomicFile::write(file, stamped(&scenario, Comment::Toml).as_bytes())?;
     Ok(file.to_owned())
 }

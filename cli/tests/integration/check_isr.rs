@@ -283,7 +283,8 @@ fn a_limit_stops_a_huge_number_of_elections() {
         lab.run_line(&line)
             .code(3)
             .out_has("Not finished: slack.")
-            .out_has("A search gets smaller");
+            .out_has("A search gets smaller")
+            .out_has("The options --lag 2,");
     }
 }
 
@@ -296,6 +297,38 @@ fn only_a_rule_that_counts_no_replicas_is_advised_to_use_one_follower() {
         let text = crate::common::unwrapped(&got.out_has("Not finished: mine.").out);
         assert_eq!(text.contains("--followers 1"), is_advised, "{text}");
     }
+}
+
+#[test]
+fn the_saved_run_is_the_first_violation_that_the_simulator_can_replay() {
+    let lab = Lab::new();
+    lab.write(
+        "mine.toml",
+        "joins = 'offset >= hw || previous_offset >= hw'",
+    );
+    let line = format!("{PATIENT} --rule mine.toml --lag 2 --save run.toml");
+
+    // Only a restart violates `has-committed`, which is the first failure. A probe is no substitute for it.
+    lab.run_line(&format!("{line} --followers 1 --start established"))
+        .err_has("this run has a restart");
+    assert!(!lab.path("run.toml").exists());
+
+    lab.run_line(&line).code(1);
+    assert!(lab.read("run.toml").contains("violates earlier-commits"));
+}
+
+#[test]
+fn a_saved_run_numbers_its_steps_as_the_terminal_does() {
+    let lab = Lab::new();
+    let options = "--profile pre-4485 --followers 1 --lag 2 --property stays-in-isr";
+    lab.run_line(&format!("isrlab check isr {options} --save run.toml"))
+        .out_has("5. 15 s: The leader removes broker 2");
+
+    // The terminal leaves out the ISR check at 5 s, which has no effect.
+    let saved = lab.read("run.toml");
+    assert!(saved.contains("the leader looks for slow followers.\n"));
+    assert!(saved.contains("(the limit is 10 s) (step 5)."));
+    assert!(saved.contains("step 5: the leader removes broker 2"));
 }
 
 #[test]

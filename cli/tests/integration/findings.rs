@@ -11,9 +11,6 @@ use crate::links::anchor;
 
 const LIST: &str = "docs/findings/fuzzing.md";
 
-/// The bugs that `RELEASING.md` asks to report, although no stored run has their fix.
-const REPORTED_WITHOUT_REMEDY: [&str; 2] = ["reassigned-below-min-isr", "cleared-elr"];
-
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).expect(path)
 }
@@ -273,12 +270,15 @@ fn each_bug_with_a_command_has_one_run_that_shows_it() {
 }
 
 #[test]
-fn each_bug_to_report_has_one_run_with_a_remedy_and_without_a_violation() {
+fn each_bug_to_report_has_one_clean_run_with_a_remedy_or_is_said_to_lack_it() {
     for bug in bugs().into_iter().filter(Bug::is_to_report) {
         let runs = bug.stored_runs();
         let fixed: Vec<&StoredRun> = runs.iter().filter(|run| run.remedy.is_some()).collect();
-        if REPORTED_WITHOUT_REMEDY.contains(&bug.name.as_str()) {
-            assert!(fixed.is_empty(), "{} now has such a run", bug.name);
+        if fixed.is_empty() {
+            let releasing = read("RELEASING.md");
+            let mut lines = releasing.lines();
+            let exceptions = lines.find(|line| line.contains("no run with a fix"));
+            assert!(exceptions.unwrap().contains(&bug.name), "{}", bug.name);
             continue;
         }
         assert_eq!(fixed.len(), 1, "{}", bug.name);
@@ -366,10 +366,7 @@ fn the_list_is_ordered_by_harm() {
 fn the_worst_bugs_are_to_be_reported() {
     for bug in bugs() {
         let is_serious = bug.is_worst_loss() || bug.harm() == "Resignation";
-        let is_named = REPORTED_WITHOUT_REMEDY.contains(&bug.name.as_str());
-        if is_serious || is_named {
-            assert!(bug.is_to_report(), "{}", bug.name);
-        }
+        assert!(bug.is_to_report() || !is_serious, "{}", bug.name);
     }
 }
 

@@ -221,7 +221,7 @@ fn each_decision_of_a_built_in_rule_has_its_comparison() {
     for (setting, witness) in worst_cases(1, 2, &[2_500]) {
         let saved = parse(&scenario(&witness).unwrap());
         let about = saved.file().about.as_deref().unwrap();
-        let steps = about.lines().filter(|line| line.contains("(step "));
+        let steps = about.lines().filter(|line| line.starts_with("At "));
 
         for (step, timed) in steps.zip(&witness.schedule().events) {
             let fetcher = timed.action.fetcher().map(usize::from);

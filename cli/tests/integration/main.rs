@@ -39,6 +39,7 @@ mod invariants;
 mod isr;
 mod isr_replay;
 mod json_documents;
+mod kafka_19996;
 mod lag;
 mod links;
 mod live;

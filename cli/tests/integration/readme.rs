@@ -64,6 +64,7 @@ fn follow_findings_on_isr(reader: &mut PageFollower) {
             "(proposed-4485) can keep a healthy follower out of the ISR forever",
             "(post-4485) takes it back within 10 s",
             "Bounds: any number of followers",
+            "assumes that the ISR keeps min.insync.replicas members",
         ],
     );
     reader.assert_printed(
@@ -73,6 +74,10 @@ fn follow_findings_on_isr(reader: &mut PageFollower) {
     reader.assert_printed(
         "isrlab check isr --profile equal-leo --property g2",
         &["Broker 2 does not fetch for 12.5 s"],
+    );
+    reader.assert_printed(
+        "isrlab replay kafka-19996 --verbose",
+        &["at least 152.02 s"],
     );
     assert_fits_screen(&reader.outputs["isrlab check isr"], 36);
     let xml = reader.lab.read("survey.xml");
@@ -109,40 +114,6 @@ fn follow_findings_on_timestamps(reader: &mut PageFollower) {
         "docs/findings/timestamps.svg",
     );
     assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 35);
-}
-
-#[test]
-#[ignore = "65,536 runs and a search with two followers: .ci/full searches"]
-fn the_evidence_for_caught_up_join_holds() {
-    let mut reader = PageFollower::new(&[]);
-    reader.follow("docs/findings/caught-up-join.md");
-
-    let check = "isrlab check isr --rule caught-up-join --profile equal-leo --profile caught-up-join --strict";
-    reader.assert_printed(
-        &format!("{check} --verbose"),
-        &["a commit for a limited ✓ 15 s ✓ 15 s", "✗ no limit ✗ 15 s"],
-    );
-    reader.assert_printed(
-        &format!("{check} --followers 2 --lag 2"),
-        &["✓ 20 s ✓ 15 s", "keeps up. ✗ ✓"],
-    );
-
-    let rule = "--rule caught-up-join --profile kafka-4.4 --profile kafka-4.4+caught-up-join";
-    reader.assert_printed(
-        &format!("isrlab replay kafka-19996 {rule} --verbose"),
-        &["152.02 s", "279.16 s"],
-    );
-    reader.assert_printed(
-        "isrlab fuzz --rule caught-up-join --profile kafka-4.4 --seeds 32768 --strict --no-shrink",
-        &["Failed: 1 finding", "(recovers) when in 1 run"],
-    );
-
-    // The page shows the scenarios that ran on real brokers.
-    for name in ["slow-at-minimum.toml", "throttled.toml"] {
-        let recorded = root().join("kafka/validation/recordings/rule").join(name);
-        let text = std::fs::read_to_string(recorded).unwrap();
-        assert_eq!(reader.lab.read(name), text.trim_end());
-    }
 }
 
 #[test]

@@ -28,6 +28,11 @@ fn each_harmful_rule_fails_in_its_situation() {
         ),
         ("idle.toml", "✗ the ISR of an idle partition is full"),
         ("hybrid", "✗ writes continue when a follower dies again"),
+        (
+            "must-advance.toml",
+            "✗ commits resume while another topic uses up the throttle",
+        ),
+        ("old-base.toml", "✗ a healthy follower stays in the ISR"),
         ("gives-up.toml", "(high-watermark-within-isr)"),
     ] {
         lab.run_line(&format!("{TRIAL} --rule {rule} --seeds 1 --verbose"))
@@ -40,7 +45,7 @@ fn each_harmful_rule_fails_in_its_situation() {
 fn the_expectations_apply_with_another_profile_and_with_parameters() {
     let lab = lab();
     let line = format!("{TRIAL} --rule probation.toml --profile kafka-3.9 --seeds 1");
-    lab.run_line(&line).code(0).out_has("9 expectations held");
+    lab.run_line(&line).code(0).out_has("10 expectations held");
 
     lab.run_line(&format!("{line} --set rule.periods=20"))
         .code(1)
@@ -50,12 +55,47 @@ fn the_expectations_apply_with_another_profile_and_with_parameters() {
 }
 
 #[test]
+fn the_longest_wait_of_all_hides_no_other_situation() {
+    // A stopped follower is removed after 1 to 1.5 lag times of 10 s, or after 3 to 3.5 under this rule.
+    lab()
+        .run_line(&format!("{TRIAL} --rule tripled.toml --seeds 1"))
+        .code(0)
+        .out_has("topic dies-again longest wait 45 s 13.35 s 33.35 s")
+        .out_has("topic no-controller longest wait 180 s 145.00 s 145.00 s");
+}
+
+#[test]
+fn a_base_replaces_the_rule_of_a_version_in_a_model_check() {
+    let lab = lab();
+    lab.write("old.toml", "base = 'post-4485'");
+
+    // Kafka 4.4 has the fix of KAFKA-7128, so that bug excuses no rule that brings it back.
+    lab.run_line("isrlab check isr --rule old.toml --lag 2 --profile kafka-4.4")
+        .code(1)
+        .out_has("without records that the previous leader committed");
+}
+
+#[test]
+fn a_base_cannot_replace_a_profile_that_is_only_a_rule() {
+    let lab = lab();
+    for command in [
+        "check isr --profile equal-leo",
+        "replay healthy --profile equal-leo",
+        "fuzz --profile equal-leo+old-base",
+    ] {
+        lab.run_line(&format!("isrlab {command} --rule old-base.toml"))
+            .code(2)
+            .err_has("has base = \"pre-4485\", so it cannot run on top of equal-leo");
+    }
+}
+
+#[test]
 #[ignore = "a large search: .ci/full searches"]
 fn kafka_passes_the_trial_with_200_seeds() {
     lab()
         .run_line(&format!("{TRIAL} --seeds 200"))
         .code(0)
-        .out_has("9 expectations held");
+        .out_has("10 expectations held");
 }
 
 #[test]
@@ -67,7 +107,7 @@ fn a_passed_check_names_the_trial_with_the_parameters_of_the_rule() {
     let options = "--set rule.periods=1 --set replica.lag.time.max.ms=20s --lag 2 --followers 1";
     lab.run_line(&format!("{CHECK} --rule mine.toml --profile kafka-3.9 {options}"))
         .code(0)
-        .out_has("isrlab sweep rule-trial --rule mine.toml --set rule.periods=1 --profile kafka-3.9 --strict");
+        .out_has("isrlab sweep rule-trial --rule mine.toml --set rule.periods=1 --profile kafka-3.9 --profile kafka-3.9+mine --strict");
 }
 
 #[test]

@@ -194,6 +194,18 @@ pub(crate) struct CellSource {
 }
 
 impl PropertyResult {
+    /// Returns a key that sorts failures first, then unconfirmed guarantees, other violations and other guarantees.
+    pub fn rank(&self) -> impl Ord + use<> {
+        let is_guarantee = self.kind == PropertyKind::Guarantee;
+        // `false` sorts first.
+        (
+            !self.fails,
+            !(self.is_unconfirmed && is_guarantee),
+            self.verdict != Verdict::Violated,
+            !is_guarantee,
+        )
+    }
+
     /// Returns a cell without an excuse or an exact bound. [`FamilyResults::finish`] judges it.
     pub(crate) fn new(
         source: CellSource,
@@ -674,17 +686,8 @@ impl FamilyResults {
             properties.is_empty() || properties.contains(&self.matrix[index].property)
         });
 
-        // `false` sorts first. So the order is: failures, unconfirmed guarantees, other violations, other guarantees.
         indices
-            .sorted_by_key(|&index| {
-                let cell = &self.matrix[index];
-                (
-                    !cell.fails,
-                    !(cell.is_unconfirmed && cell.kind == PropertyKind::Guarantee),
-                    cell.verdict != Verdict::Violated,
-                    cell.kind != PropertyKind::Guarantee,
-                )
-            })
+            .sorted_by_key(|&index| self.matrix[index].rank())
             .collect()
     }
 

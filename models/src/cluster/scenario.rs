@@ -100,7 +100,7 @@ impl Timeline {
         for ((before, action), step) in path.iter().zip(actions).zip(&trace.steps[1..]) {
             timeline.about += &timed_step(
                 SimDuration::from_millis(timeline.now_ms),
-                step.number,
+                Some(step.number),
                 &step.action,
             );
             for moment in model.moments(&before.state, action) {

@@ -40,15 +40,41 @@ pub struct OwnRule {
 }
 
 impl OwnRule {
+    /// Returns the built-in rule on which it runs alone: its `base`, or else today's rule.
+    pub fn own_base(&self) -> IsrProfile {
+        self.rule.base().unwrap_or(IsrProfile::EqualLeo)
+    }
+
     /// Returns the rule on its own base, with the defaults of Kafka 0.11.
     pub fn alone(&self) -> Profile {
-        Profile::of_isr(self.rule.base()).with_shared_rule(self.rule.name(), self.rule.clone())
+        Profile::of_isr(self.own_base()).with_shared_rule(self.rule.name(), self.rule.clone())
     }
 
     /// Returns the rule on top of a profile, with a name such as `kafka-4.4+hybrid`.
+    ///
+    /// If the rule has a `base`, that replaces the profile's built-in rule for the ISR.
     pub fn on(&self, profile: &Profile) -> Profile {
         let name = format!("{}+{}", profile.base_name(), self.rule.name());
-        profile.with_shared_rule(&name, self.rule.clone())
+        let base = self.rule.base().unwrap_or(profile.isr_profile);
+        profile
+            .with_isr_profile(base)
+            .with_shared_rule(&name, self.rule.clone())
+    }
+
+    /// Like [`Self::on`], for a profile that the user has named.
+    ///
+    /// # Errors
+    /// If the profile is only another built-in rule, so that the rule's `base` would replace all of it.
+    pub fn on_named(&self, profile: &Profile) -> Result<Profile, ProfileError> {
+        let combined = self.on(profile);
+        if !profile.is_kafka_version() && combined.isr_profile != profile.isr_profile {
+            return Err(ProfileError::OtherBase {
+                rule: self.rule.name().to_owned(),
+                base: combined.isr_profile,
+                profile: profile.isr_profile,
+            });
+        }
+        Ok(combined)
     }
 
     /// Whether the profile has a rule with this name. Its parameters may have other values.
@@ -201,9 +227,9 @@ fn parse_rule(table: &file::Rule, at: &Location, faults: &[FaultSpec]) -> Result
         *parsed = Some(expression);
     }
 
-    let base = table.base.unwrap_or(IsrProfile::EqualLeo);
+    let rule = ExpressionRule::new(table.name().to_owned(), table.base, clauses);
     Ok(OwnRule {
-        rule: Arc::new(ExpressionRule::new(table.name().to_owned(), base, clauses)),
+        rule: Arc::new(rule),
         comparisons,
         invariants: invariants(&table.invariants, at, &table.parameters, faults)?,
     })
@@ -336,6 +362,19 @@ pub enum ProfileError {
     /// No rule has this name, which is the part after `+`.
     #[error("the scenario has no rule \"{}\"; --rule FILE or a [[rule]] table adds one", excerpt(.0))]
     NoSuchRule(String),
+    /// The rule and the profile name different built-in rules.
+    #[error(
+        "the rule {rule} has base = \"{base}\", so it cannot run on top of {profile}; \
+         name a Kafka version or {base}, or remove the key `base`"
+    )]
+    OtherBase {
+        /// The name of the rule.
+        rule: String,
+        /// The value of its key `base`.
+        base: IsrProfile,
+        /// The built-in rule that the user named as a profile.
+        profile: IsrProfile,
+    },
 }
 
 /// Resolves the name of a profile, of one of the `rules`, or `PROFILE+RULE`.
@@ -350,7 +389,7 @@ pub(crate) fn profile(name: &str, rules: &[OwnRule]) -> Result<Profile, ProfileE
         return Ok(excerpt(name).parse()?);
     };
     let own = find(rule).ok_or_else(|| ProfileError::NoSuchRule(rule.to_owned()))?;
-    Ok(own.on(&excerpt(base).parse()?))
+    own.on_named(&excerpt(base).parse()?)
 }
 
 /// Resolves the list of names at `at`.

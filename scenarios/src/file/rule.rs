@@ -32,9 +32,8 @@ pub struct Rule {
     /// `about` and `parameters` can go with it. Default: the table is an ISR rule.
     pub lag: Option<String>,
     /// The built-in rule that yours changes. It makes each decision that you leave out, and resets the
-    /// followers' state after an election. If your rule runs on top of a profile, that profile is the base
-    /// instead.
-    /// Default: `"equal-leo"`.
+    /// followers' state after an election. On top of a Kafka version, it replaces that version's rule.
+    /// Default: the rule of the profile that yours runs on, or else `"equal-leo"`.
     #[schemars(extend("x-type" = "profile"))]
     pub base: Option<IsrProfile>,
     /// At each fetch: the follower is caught up now. Default: `"base"`.

@@ -7,6 +7,7 @@
 use std::sync::{Arc, LazyLock};
 
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
+use isrlab_protocol::Profile;
 use itertools::Itertools;
 
 use crate::check::expected::rows;
@@ -104,6 +105,12 @@ impl Finding {
     /// Returns [`PropertyResult::excuse`].
     pub(super) fn excuse(&self, request: &CheckRequest) -> Option<&'static str> {
         if self.verdict != Verdict::Violated && !self.is_unconfirmed {
+            return None;
+        }
+
+        // A version's known violations are those of its own rule, and not of a `base` that replaces that rule.
+        let named: Profile = self.setting.base_name.parse().ok()?;
+        if named.isr_profile != self.setting.isr_profile {
             return None;
         }
 

@@ -145,7 +145,7 @@ fn profiles(values: &ParameterValues) -> Result<Vec<(Profile, Option<usize>)>, C
         let bases: Vec<_> = Profile::all()
             .filter(|base| {
                 let base = base.name();
-                let is_own_base = base == own.rule.base().name();
+                let is_own_base = base == own.own_base().name();
                 let is_named_with_rule = names.contains(&format!("{base}+{rule}").as_str());
                 let takes_every_rule = !names_a_rule && names.contains(&base);
                 (is_own_base && runs_on_own_base) || is_named_with_rule || takes_every_rule
@@ -156,7 +156,13 @@ fn profiles(values: &ParameterValues) -> Result<Vec<(Profile, Option<usize>)>, C
                 "no --profile names the rule {rule}; add --profile {rule}"
             )));
         }
-        profiles.extend(bases.into_iter().map(|base| (base, Some(index))));
+
+        for base in bases {
+            let combined = own
+                .on_named(&base)
+                .map_err(|error| CheckError::Invalid(format!("--profile: {error}")))?;
+            profiles.push((base.with_isr_profile(combined.isr_profile), Some(index)));
+        }
     }
     Ok(profiles)
 }

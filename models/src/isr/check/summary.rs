@@ -43,6 +43,10 @@ const SECONDARY_IN_SELECTION: &[&str] = &[
     "g2",
 ];
 
+/// States what the time of `commits-resume` leaves out. A small ISR stops commits since KAFKA-15583.
+const COMMITS_CAVEAT: &str = "The time of commits-resume starts at the append, and assumes that the ISR keeps \
+    min.insync.replicas members. With fewer, Kafka 3.7 and later commit nothing, so records can wait much longer.";
+
 /// Returns the Kafka versions with a rule, or the rule of a version, short enough for the title of a column.
 pub(super) fn origin(setting: &Setting) -> &'static str {
     match setting.isr_profile {
@@ -254,11 +258,11 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
     };
 
     // With one follower, `coverage_warnings` would give the opposite advice.
-    let options = if tasks.iter().any(|task| needs_two_followers(&task.setting)) {
-        "--writes 1 and --start established"
-    } else {
-        "--writes 1, --start established and --followers 1"
-    };
+    let mut options = vec!["--lag 2", "--writes 1", "--start established"];
+    if !tasks.iter().any(|task| needs_two_followers(&task.setting)) {
+        options.push("--followers 1");
+    }
+    let options = listed(&options, "and");
     Some(format!(
         "Not finished: {subjects}.{limit} A search gets smaller with constants that are small multiples of each \
          other (--set rule.PARAMETER=VALUE). The options {options} also help, but can hide violations."
@@ -303,7 +307,15 @@ fn bounds(settings: &[Setting]) -> String {
     if let Ok(Some(limit)) = settings.iter().map(load_limit).all_equal_value() {
         sentences.push(limit);
     }
+    if settings.iter().any(is_timing_commits) {
+        sentences.push(COMMITS_CAVEAT.to_owned());
+    }
     sentences.join(" ")
+}
+
+/// Whether the search of this setting measures the time of `commits-resume`.
+fn is_timing_commits(setting: &Setting) -> bool {
+    setting.focus == COMMITS_RESUME.focus
 }
 
 /// Names the clusters of the first subject, and in parentheses each subject or property that has others.
@@ -471,7 +483,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
     }
     if setting.own_rule().is_some() {
         lines.push("Safety covers removals that take any time. The time bounds assume that they take none.".to_owned());
-        lines.push("The delay of a commit counts from the append. It assumes further appends, unless the follower was in the ISR then.".to_owned());
+        lines.push("The delay of a commit assumes further appends, unless the follower was in the ISR then.".to_owned());
         lines.push("The model has no controller, no replication throttle, and no events between two ticks.".to_owned());
         lines.push("The leader never begins a second epoch, and its log is longer than every constant of the rule.".to_owned());
     }

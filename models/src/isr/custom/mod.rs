@@ -69,7 +69,7 @@ impl Custom {
         let definitions = &values.definitions;
         let own = rule.map(|(_, own)| own);
         let profile = match own {
-            Some(own) if own.rule.base().name() == base.name() => own.alone(),
+            Some(own) if own.own_base().name() == base.name() => own.alone(),
             Some(own) => own.on(base),
             None => base.clone(),
         };

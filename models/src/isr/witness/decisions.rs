@@ -222,7 +222,7 @@ fn record(
     after: &Expanded,
 ) -> Vec<(usize, Decision)> {
     // A rule without clauses leaves every decision to the built-in rule.
-    let built_in = || ExpressionRule::new(String::new(), setting.isr_profile, Default::default());
+    let built_in = || ExpressionRule::new(String::new(), None, Default::default());
     let recorder = Arc::new(Recorder {
         rule: setting
             .own_rule()

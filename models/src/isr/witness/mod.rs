@@ -101,14 +101,15 @@ impl Witness {
         None
     }
 
-    /// Returns the story of the run. A pause is one step, and so are all repetitions of a cycle.
-    pub(crate) fn trace(&self) -> Trace {
+    /// Tells the story of the run. A pause is one step, and so are all repetitions of a cycle.
+    fn story(&self) -> Story<'_> {
         let schedule = WitnessSchedule::of(&self.setting, &self.start, &self.actions);
         let mut story = Story {
             witness: self,
             states: schedule.states,
             decisions: schedule.decisions,
             steps: Vec::new(),
+            step_numbers: vec![None; self.actions.len()],
         };
 
         story.push(story.start(&schedule.initial_decisions), None, 0);
@@ -121,7 +122,21 @@ impl Witness {
             }
             _ => story.narrate(0..self.actions.len()),
         }
+        story
+    }
 
+    /// Returns the number of the story's step for each event of the [schedule](Self::schedule), in order.
+    /// An event that the story leaves out has none.
+    fn step_numbers(&self) -> impl Iterator<Item = Option<usize>> {
+        let numbers = self.actions.iter().zip(self.story().step_numbers);
+        let of_events = numbers.filter(|(action, _)| **action != Action::Tick);
+        // The schedule can end with one more ISR check.
+        of_events.map(|(_, number)| number).chain([None])
+    }
+
+    /// Returns the story of the run, with its conclusion.
+    pub(crate) fn trace(&self) -> Trace {
+        let story = self.story();
         let brokers = (0..=self.setting.followers).map(broker);
         Trace {
             model: self.setting.to_string(),
@@ -225,6 +240,8 @@ struct Story<'a> {
     /// The decisions of the rule in each action.
     decisions: Vec<Decisions>,
     steps: Vec<Step>,
+    /// The number of the step that tells each action; `None` for an action of a pause.
+    step_numbers: Vec<Option<usize>>,
 }
 
 impl Story<'_> {
@@ -303,6 +320,7 @@ impl Story<'_> {
             setting.time(ticks),
             setting.time(self.states[end].tick)
         );
+        self.step_numbers[first_round.end..end].fill(Some(self.steps.len()));
         self.push(text, None, end);
     }
 
@@ -337,6 +355,7 @@ impl Story<'_> {
                 if shows_commits && !committed.is_empty() {
                     text += &format!(". The leader commits {}", records(committed));
                 }
+                self.step_numbers[index] = Some(self.steps.len());
                 self.push(format!("{at}: {text}."), Some(actions[index]), end);
             } else if ticks > setting.gap.into() || is_last {
                 let subject = if setting.followers == 1 {

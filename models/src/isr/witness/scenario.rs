@@ -145,7 +145,8 @@ fn scenario_file(
         ("The worst case of", "reaches its bound")
     };
 
-    let mut states = expect_states(schedule, timing);
+    let numbers = witness.step_numbers().collect_vec();
+    let mut states = expect_states(schedule, &numbers, timing);
     if let Some(last) = states.last_mut() {
         last.that += &format!("; {COUNTEREXAMPLE_MARK}{name} {outcome}");
     }
@@ -154,7 +155,7 @@ fn scenario_file(
 
     ScenarioFile {
         title: format!("{title} {name}"),
-        about: Some(describe_run(&trace, schedule, timing)),
+        about: Some(describe_run(&trace, schedule, &numbers, timing)),
         duration: micros(timing.end),
         // The followers stop fetching after the last step.
         open_ended: Some(true),
@@ -171,11 +172,17 @@ fn scenario_file(
     }
 }
 
-/// Returns the scenario's `about` text: the property, the result and each step.
-fn describe_run(trace: &Trace, schedule: &WitnessSchedule, timing: Timing) -> String {
+/// Returns the scenario's `about` text: the property, the result and each event.
+/// `numbers` has the step of the `trace` that tells each event.
+fn describe_run(
+    trace: &Trace,
+    schedule: &WitnessSchedule,
+    numbers: &[Option<usize>],
+    timing: Timing,
+) -> String {
     let setting = &schedule.setting;
     let statement = &trace.violated.statement;
-    let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
+    let steps = numbers.iter().zip(&schedule.events).map(|(&step, timed)| {
         let at = SimDuration::from_micros(timed.micros);
         timed_step(at, step, &describe(setting, timed))
     });
@@ -298,7 +305,7 @@ fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile
         let mut table = table.clone();
         table.invariants.retain(|table| is_violated(&table.name));
         file.rules = vec![table];
-        let is_alone = profile.name() == own.rule.base().name();
+        let is_alone = profile.name() == own.own_base().name();
         let profile = if is_alone {
             own.alone()
         } else {
@@ -520,7 +527,11 @@ fn expect_isr_changes(schedule: &WitnessSchedule, slot: usize) -> Option<Expect>
 }
 
 /// Expects the model's state at the first sample after each event. A sample sees only the last event before it.
-fn expect_states(schedule: &WitnessSchedule, timing: Timing) -> Vec<Expect> {
+fn expect_states(
+    schedule: &WitnessSchedule,
+    numbers: &[Option<usize>],
+    timing: Timing,
+) -> Vec<Expect> {
     let mut expectations = Vec::new();
     for (index, timed) in schedule.events.iter().enumerate() {
         let sampled_at = timing.sample_after(timed);
@@ -528,7 +539,7 @@ fn expect_states(schedule: &WitnessSchedule, timing: Timing) -> Vec<Expect> {
         if next.is_none_or(|next| timing.sample_after(next) > sampled_at) {
             expectations.push(expect_state(
                 &schedule.setting,
-                index + 1,
+                numbers[index],
                 timed,
                 sampled_at,
             ));
@@ -538,7 +549,7 @@ fn expect_states(schedule: &WitnessSchedule, timing: Timing) -> Vec<Expect> {
 }
 
 /// Expects the state after an event, at `when` in microseconds.
-fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -> Expect {
+fn expect_state(setting: &Setting, step: Option<usize>, timed: &TimedEvent, when: u64) -> Expect {
     let after = &timed.after;
     let mut holds = format!("hw == {}", after.high_watermark);
 
@@ -555,8 +566,12 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
         holds += &format!("\n&& {not}in_isr({id}) && leo({id}) == {actual} && {offset}");
     }
 
+    let label = match step {
+        Some(number) => format!("step {number}"),
+        None => format!("at {}", SimDuration::from_micros(timed.micros)),
+    };
     Expect {
-        that: format!("step {step}: {}", describe(setting, timed)),
+        that: format!("{label}: {}", describe(setting, timed)),
         at: Some(micros(when)),
         holds: Some(holds),
         ..Expect::default()

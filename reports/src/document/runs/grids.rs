@@ -16,7 +16,8 @@ use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use super::cells::{CellMarks, has_loss};
-use super::metrics::{cell_rows, subjects_note, value_cell};
+use super::metrics::{cell_rows, value_cell};
+use super::subjects;
 use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::grid::{ByPoint, Estimate, Grid};
 use crate::human::{count, counted, listed};
@@ -124,7 +125,7 @@ fn list(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
     table.text(&key.title, |cell| key.values[cell.cell].clone());
     let mut blocks = cell_rows(grid, table, &metrics);
     blocks.extend(omitted_note(cells.len().saturating_sub(ROWS_MAX)));
-    blocks.extend(subjects_note(&results.plan, &metrics));
+    blocks.extend(subjects::note(&results.plan, &metrics));
     blocks.extend(
         metrics
             .iter()
@@ -194,7 +195,7 @@ fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
         value
     });
 
-    blocks.extend(subjects_note(&grid.results.plan, &[metric]));
+    blocks.extend(subjects::note(&grid.results.plan, &[metric]));
     if is_wide
         && let Some(widest) = widest
         && widest.low < widest.high

@@ -2,16 +2,16 @@
 //!
 //! With one profile, each metric is a row. With several, each profile is a row.
 
-use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, Plan, PlanResults, Statistic};
+use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, PlanResults, Statistic};
 use isrlab_sim::summary::metric::Prominence;
 use isrlab_sim::summary::{METRICS, MetricId};
 use itertools::{Itertools, chain};
 
 use super::cells::CellMarks;
+use super::subjects;
 use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::grid::{Estimate, Grid};
-use crate::group::grouped;
-use crate::human::{self, count, listed};
+use crate::human::{count, listed};
 use crate::wording;
 
 /// These metrics fill the table in this order, unless they are 0.
@@ -133,7 +133,7 @@ fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
             cell_rows(grid, table, &metrics)
         }
     };
-    blocks.extend(subjects_note(plan, &metrics));
+    blocks.extend(subjects::blocks(grid.results, &metrics));
     blocks
 }
 
@@ -246,38 +246,6 @@ fn with_bound(mut shown: TableCell, cell: &CellResult, metric: Statistic) -> Tab
         shown.text.insert_str(0, "at least ");
     }
     shown
-}
-
-/// Warns that a table of `metrics` covers all producers, if an expectation limits one of the metrics only for a part.
-/// The expectation's key `of` names that part.
-pub(super) fn subjects_note(plan: &Plan, metrics: &[Statistic]) -> Option<Block> {
-    let mut limits = Vec::new();
-    for expectation in plan.scenario.expectations() {
-        let Some(subject) = expectation.subject() else {
-            continue;
-        };
-        for limited in expectation.metrics() {
-            let metric = Statistic::from(limited.id);
-            if metrics.contains(&metric) {
-                limits.push((metric, subject));
-            }
-        }
-    }
-
-    let sentences = grouped(limits.into_iter().unique())
-        .into_iter()
-        .map(|(metric, subjects)| {
-            format!(
-                "A limit on \"{}\" applies only to {}.",
-                wording::label(metric),
-                human::listed(subjects)
-            )
-        })
-        .join(" ");
-
-    (!sentences.is_empty()).then(|| Block::Note(format!(
-        "These values are of all producers. {sentences} producers.csv has the values of each producer."
-    )))
 }
 
 /// Tabulates every metric that is not 0, unless keys are varied.

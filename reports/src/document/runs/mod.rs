@@ -20,6 +20,7 @@ mod problems;
 mod real;
 mod search;
 mod story;
+mod subjects;
 mod timestamps;
 
 use isrlab_protocol::profile::Fix;

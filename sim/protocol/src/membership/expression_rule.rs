@@ -86,7 +86,7 @@ impl Clause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpressionRule {
     name: String,
-    base: IsrProfile,
+    base: Option<IsrProfile>,
     /// The expression of each clause, in the order of [`Clause::ALL`]; `None` if the base decides.
     clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     /// The result of [`IsrRule::fetch_ignores_time`], computed once.
@@ -97,7 +97,7 @@ impl ExpressionRule {
     /// Creates a rule from `clauses`, in the order of [`Clause::ALL`]. `base` is explained at [`Self::base`].
     pub fn new(
         name: String,
-        base: IsrProfile,
+        base: Option<IsrProfile>,
         clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     ) -> Self {
         let now = &clauses[Clause::CaughtUpNow as usize];
@@ -117,8 +117,8 @@ impl ExpressionRule {
         }
     }
 
-    /// Returns the built-in rule to use as the base, unless this rule is combined with a Kafka version.
-    pub fn base(&self) -> IsrProfile {
+    /// Returns the built-in rule that this rule changes; `None` if it changes the rule of the profile that it runs on.
+    pub fn base(&self) -> Option<IsrProfile> {
         self.base
     }
 
