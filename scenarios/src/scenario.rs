@@ -334,6 +334,16 @@ impl Scenario {
         rules::profile(name, self.rules())
     }
 
+    /// Returns the built-in profile below the custom rule of `profile`, with the scenario's `defects` and `fixed`.
+    pub fn without_rule(&self, profile: &Profile) -> Profile {
+        // The rule's `base` may have changed the profile, so removing the rule is not enough.
+        let name = profile.base_name();
+        let built_in: Profile = name
+            .parse()
+            .expect("the name is that of a built-in profile");
+        self.blueprint.with_defects(&built_in)
+    }
+
     /// Selects the profiles under which later overrides are checked.
     #[must_use]
     pub fn select(mut self, selection: Selection) -> Scenario {

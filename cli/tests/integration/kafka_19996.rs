@@ -60,7 +60,7 @@ fn rows(cells: &[Value]) -> String {
 }
 
 #[test]
-#[ignore = "slow: .ci/full searches"]
+#[ignore = "16 million states: .ci/full searches"]
 fn the_page_has_the_figures_of_its_commands() {
     let mut reader = PageFollower::new(&[]);
     reader.lab = Lab::with_files_of("cli/examples/slow-followers");
@@ -104,7 +104,7 @@ fn the_page_has_the_figures_of_its_commands() {
         assert!(page.contains(&quote), "the page lacks: {quote}");
     }
     reader.assert_printed(
-        "isrlab check isr --rule caught-up-join --rule hold-needed --strict --lag 2",
+        "isrlab check isr --rule caught-up-join --rule hold-needed --strict --timeout 30m",
         &["✓ 15 s ✓ 35 s"],
     );
 }

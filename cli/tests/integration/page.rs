@@ -190,7 +190,7 @@ fn repeatable(line: &str) -> Vec<String> {
     if words[0] == "fuzz" && !line.contains("--seeds") {
         words.push("--seeds=4".into());
     }
-    if words[0] == "check" && line.contains("--rule") {
+    if words[0] == "check" && line.contains("--rule") && !line.contains("--timeout") {
         words.push("--timeout=1h".into());
     }
     words

@@ -64,7 +64,7 @@ fn follow_findings_on_isr(reader: &mut PageFollower) {
             "(proposed-4485) can keep a healthy follower out of the ISR forever",
             "(post-4485) takes it back within 10 s",
             "Bounds: any number of followers",
-            "assumes that the ISR keeps min.insync.replicas members",
+            "assumes that the ISR keeps min.insync.replicas",
         ],
     );
     reader.assert_printed(
@@ -79,7 +79,7 @@ fn follow_findings_on_isr(reader: &mut PageFollower) {
         "isrlab replay kafka-19996 --verbose",
         &["at least 152.02 s"],
     );
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 36);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 37);
     let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }

@@ -50,8 +50,13 @@ fn the_expectations_apply_with_another_profile_and_with_parameters() {
     lab.run_line(&format!("{line} --set rule.periods=20"))
         .code(1)
         .out_has("✗ writes continue during a rolling restart");
-    lab.run_line(&format!("{line} --vary rule.periods=1,20"))
-        .code(1);
+
+    // Each value of the parameter has a column of waits beside Kafka's.
+    lab.run_line(&format!(
+        "{TRIAL} --rule probation.toml --seeds 1 --vary rule.periods=1,20"
+    ))
+    .code(1)
+    .out_has("topic restart longest wait max 25 s");
 }
 
 #[test]
@@ -60,8 +65,8 @@ fn the_longest_wait_of_all_hides_no_other_situation() {
     lab()
         .run_line(&format!("{TRIAL} --rule tripled.toml --seeds 1"))
         .code(0)
-        .out_has("topic dies-again longest wait 45 s 13.35 s 33.35 s")
-        .out_has("topic no-controller longest wait 180 s 145.00 s 145.00 s");
+        .out_has("topic dies-again longest wait max 45 s 13.35 s 33.35 s")
+        .out_has("topic no-controller longest wait max 180 s 145.00 s 145.00 s");
 }
 
 #[test]
@@ -73,6 +78,51 @@ fn a_base_replaces_the_rule_of_a_version_in_a_model_check() {
     lab.run_line("isrlab check isr --rule old.toml --lag 2 --profile kafka-4.4")
         .code(1)
         .out_has("without records that the previous leader committed");
+}
+
+#[test]
+fn a_base_stays_with_a_fix_and_goes_with_its_rule() {
+    let lab = lab();
+    let scenario = "title = 'Many small requests'\nduration = '21s'\nbrokers = 2\n\
+        settings = { replica.lag.time.max.ms = '4s' }\n\
+        topic = [{ name = 't', replicas = [1, 2] }]\n\
+        producer = [{ name = 'p', acks = 1, rate = '200/s', linger.ms = 0 }]\n\
+        link.follower.latency = '10ms'\n\
+        expect = [{ that = 'the follower stays', holds = 'isr_shrinks == 0' }]";
+    lab.write("small.toml", scenario);
+    let replay = "isrlab replay small.toml --rule old-base.toml --no-files";
+
+    lab.run_line(&format!(
+        "{replay} --profile kafka-2.0 --set fixed=KAFKA-7128"
+    ))
+    .code(1)
+    .out_has("Kafka without the rule old-base: the check held");
+
+    // This version has the bug itself, so the rule is not to blame.
+    lab.run_line(&format!("{replay} --profile kafka-0.10.1"))
+        .code(1)
+        .out_lacks("Kafka without the rule");
+    lab.run_line(&format!(
+        "{replay} --profile kafka-0.10.1 --set fixed=KAFKA-4485"
+    ))
+    .code(1);
+}
+
+#[test]
+fn a_base_decides_whom_commits_wait_for_under_an_older_version() {
+    let lab = lab();
+    lab.write("newer.toml", "base = 'post-4485'");
+    let replay = "isrlab replay produce-stall --rule newer.toml --no-files --format json";
+    let failed = ["kafka-0.10.1", "kafka-0.10.2"].map(|version| {
+        let results = lab
+            .run_line(&format!("{replay} --profile {version}"))
+            .json();
+        results["cells"][0]["metrics"]["records_failed"]["max"].as_f64()
+    });
+    assert!(
+        failed[0] > Some(0.0) && failed[0] == failed[1],
+        "{failed:?}"
+    );
 }
 
 #[test]

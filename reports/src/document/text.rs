@@ -215,7 +215,12 @@ fn fits(column_widths: impl Iterator<Item = usize>) -> bool {
 /// Returns the width below which a column would split a name, such as that of a profile. Longer words are split.
 fn longest_word(column: &Column) -> usize {
     const NAME_WIDTH_MAX: usize = 40;
-    let words = column.cells.iter().flat_map(|cell| cell.text.split(' '));
+    let texts = column
+        .cells
+        .iter()
+        .map(|cell| &cell.text)
+        .chain([&column.title]);
+    let words = texts.flat_map(|text| text.split(' '));
     let widths = words
         .map(display_width)
         .filter(|&width| width <= NAME_WIDTH_MAX);

@@ -256,13 +256,22 @@ impl Blueprint {
             return self.root.refuse("defects", message, accepted);
         }
 
-        let fixed = Fix::defects(&self.file.fixed, defects);
-        let mut adapted = profile.with_defects(defects, &fixed);
+        let mut adapted = self.with_defects(profile);
         // The profile may come from this scenario with other values of the rule's parameters.
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&adapted)) {
             adapted = adapted.with_shared_rule(adapted.name(), own.rule.clone());
+            // A fix can replace the version's rule for the ISR, but not the user's choice of a base.
+            if let Some(base) = own.rule.base() {
+                adapted = adapted.with_isr_profile(base);
+            }
         }
         Ok(adapted)
+    }
+
+    /// Applies the keys `defects` and `fixed` to a profile.
+    pub(crate) fn with_defects(&self, profile: &Profile) -> Profile {
+        let defects = &self.file.defects;
+        profile.with_defects(defects, &Fix::defects(&self.file.fixed, defects))
     }
 
     /// Returns the location of a key that the simulator has refused, which is `SECTION.KEY` or `fault.NAME`.

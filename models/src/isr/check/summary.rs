@@ -43,9 +43,8 @@ const SECONDARY_IN_SELECTION: &[&str] = &[
     "g2",
 ];
 
-/// States what the time of `commits-resume` leaves out. A small ISR stops commits since KAFKA-15583.
-const COMMITS_CAVEAT: &str = "The time of commits-resume starts at the append, and assumes that the ISR keeps \
-    min.insync.replicas members. With fewer, Kafka 3.7 and later commit nothing, so records can wait much longer.";
+/// States what the time of `commits-resume` leaves out. A smaller ISR stops commits since KAFKA-15583.
+const COMMITS_CAVEAT: &str = "commits-resume assumes that the ISR keeps min.insync.replicas. Otherwise commits can wait longer.";
 
 /// Returns the Kafka versions with a rule, or the rule of a version, short enough for the title of a column.
 pub(super) fn origin(setting: &Setting) -> &'static str {
@@ -258,7 +257,10 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
     };
 
     // With one follower, `coverage_warnings` would give the opposite advice.
-    let mut options = vec!["--lag 2", "--writes 1", "--start established"];
+    let mut options = vec!["--writes 1", "--start established"];
+    if tasks.iter().any(|task| task.setting.lag > 2) {
+        options.insert(0, "--lag 2");
+    }
     if !tasks.iter().any(|task| needs_two_followers(&task.setting)) {
         options.push("--followers 1");
     }
@@ -483,7 +485,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
     }
     if setting.own_rule().is_some() {
         lines.push("Safety covers removals that take any time. The time bounds assume that they take none.".to_owned());
-        lines.push("The delay of a commit assumes further appends, unless the follower was in the ISR then.".to_owned());
+        lines.push("The delay of a commit counts from the append. It assumes further appends, unless the follower was in the ISR then.".to_owned());
         lines.push("The model has no controller, no replication throttle, and no events between two ticks.".to_owned());
         lines.push("The leader never begins a second epoch, and its log is longer than every constant of the rule.".to_owned());
     }

@@ -125,7 +125,7 @@ fn list(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
     table.text(&key.title, |cell| key.values[cell.cell].clone());
     let mut blocks = cell_rows(grid, table, &metrics);
     blocks.extend(omitted_note(cells.len().saturating_sub(ROWS_MAX)));
-    blocks.extend(subjects::note(&results.plan, &metrics));
+    blocks.extend(subjects::note(results, &metrics));
     blocks.extend(
         metrics
             .iter()
@@ -195,7 +195,7 @@ fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
         value
     });
 
-    blocks.extend(subjects::note(&grid.results.plan, &[metric]));
+    blocks.extend(subjects::note(grid.results, &[metric]));
     if is_wide
         && let Some(widest) = widest
         && widest.low < widest.high

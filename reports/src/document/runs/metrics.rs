@@ -133,7 +133,7 @@ fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
             cell_rows(grid, table, &metrics)
         }
     };
-    blocks.extend(subjects::blocks(grid.results, &metrics));
+    blocks.extend(subjects::note(grid.results, &metrics));
     blocks
 }
 

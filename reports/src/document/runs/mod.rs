@@ -72,7 +72,7 @@ pub fn replay(
     events.blocks.splice(..0, answers);
 
     let mut sections = tables(results, table, details, subject);
-    sections.insert(1, events);
+    sections.splice(1..1, [subjects::section(results), events]);
     sections.extend([
         Section::new(
             "bottlenecks",
@@ -103,7 +103,11 @@ pub fn sweep(
     let failure_rate = CellMarks::of(results).failure_rate(plan.seeds.count);
     table.blocks.extend(failure_rate.map(Block::Note));
 
-    let sections = vec![table.without_title_in_text(), events(results, failed_run)];
+    let sections = vec![
+        table.without_title_in_text(),
+        subjects::section(results),
+        events(results, failed_run),
+    ];
     let mut document = simulated(&grid, sections, figures, folder);
 
     let failed = results

@@ -3,16 +3,20 @@
 //! The key `of` names that part, the *subject*. The table of results covers the whole cluster, where the largest value
 //! hides the values of all other subjects.
 
-use isrlab_runner::{CellResult, CheckId, CheckTotal, Plan, PlanResults, Statistic};
-use isrlab_scenarios::{Expectation, Measurement};
-use itertools::Itertools;
+use isrlab_runner::{CellResult, CheckId, CheckTotal, PlanResults, Statistic, Status};
+use isrlab_scenarios::{Expectation, Measurement, Side};
+use itertools::{Itertools, chain};
 
-use crate::document::{Block, TableBuilder, TableCell};
+use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::group::grouped;
 use crate::human::{self, count};
 use crate::wording;
 
-/// An expectation with a subject, and with one metric that several profiles have measured.
+const TITLE: &str = "Parts of the cluster";
+/// Each cell is a column, and more would not fit on a screen.
+const CELLS_MAX: usize = 8;
+
+/// An expectation with a subject, and with one metric that several cells have measured.
 struct Row<'a> {
     subject: &'a str,
     metric: Statistic,
@@ -23,6 +27,7 @@ struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
+    /// Returns `None` unless the values of the cells can be compared, because they are against the same one-sided limit.
     fn of(results: &'a PlanResults, expectation: &'a Expectation) -> Option<Self> {
         let subject = expectation.subject()?;
         let [metric] = expectation.metrics()[..] else {
@@ -31,11 +36,17 @@ impl<'a> Row<'a> {
 
         let id = CheckId::Expectation(expectation.index());
         let totals = results.about(id).collect_vec();
-        let mut measured = totals
+        let mut measurements = totals
             .iter()
-            .map(|total| total.check.measurement.as_deref());
-        let measurement = measured.find_map(|measurement| measurement)?;
-        (totals.len() > 1).then_some(Row {
+            .filter_map(|total| total.check.measurement.as_deref());
+        let measurement = measurements.next()?;
+
+        // Within a range, the worst run is the lowest in one cell and the highest in another.
+        let is_comparable = totals.len() > 1
+            && measurement.side != Side::Both
+            && measurements
+                .all(|other| other.side == measurement.side && other.limits == measurement.limits);
+        is_comparable.then_some(Row {
             subject,
             metric: metric.id.into(),
             measurement,
@@ -53,6 +64,13 @@ impl<'a> Row<'a> {
         }
     }
 
+    /// Shows the limit with its direction, such as `max 25 s`.
+    fn limit(&self) -> String {
+        let is_upper = self.measurement.side == Side::Upper;
+        let direction = if is_upper { "max" } else { "min" };
+        format!("{direction} {}", wording::limit(self.measurement))
+    }
+
     /// Shows the value of a cell's worst run, with a mark unless the expectation held.
     fn value(&self, cell: &CellResult) -> TableCell {
         let mut totals = self.totals.iter();
@@ -66,6 +84,7 @@ impl<'a> Row<'a> {
                 format!("at least {}", wording::measured_value(measured))
             }
             Some(measured) => wording::measured_value(measured),
+            None if total.check.status == Status::NotTested => "not tested".to_owned(),
             None => "no value".to_owned(),
         };
         TableCell {
@@ -79,41 +98,54 @@ impl<'a> Row<'a> {
     }
 }
 
-/// Completes a table of `metrics` in a plan without varied keys.
-///
-/// With several profiles, a table has each subject's value under each of them. Otherwise there is the [`note`].
-pub(super) fn blocks(results: &PlanResults, metrics: &[Statistic]) -> Vec<Block> {
+/// Returns the rows of the table. There are none unless profiles are compared in a few cells.
+fn rows(results: &PlanResults) -> Vec<Row<'_>> {
     let plan = &results.plan;
+    if plan.profiles.len() == 1 || plan.cells() > CELLS_MAX {
+        return Vec::new();
+    }
     let expectations = plan.scenario.expectations().iter();
-    let rows = expectations
+    expectations
         .filter_map(|expectation| Row::of(results, expectation))
-        .collect_vec();
-    if rows.is_empty() {
-        return note(plan, metrics).into_iter().collect();
-    }
+        .collect()
+}
 
-    let mut table = TableBuilder::new("Limits on parts of the cluster", rows);
-    table
-        .text("of", |row| row.subject)
-        .text("metric", |row| row.quantity())
-        .number("limit", |row| wording::limit(row.measurement).into());
-    for cell in &results.cells {
-        table.number(&cell.profile, |row| row.value(cell));
-    }
+/// Builds the section that has each subject's value under each profile. It is empty without [`rows`].
+pub(super) fn section(results: &PlanResults) -> Section {
+    let rows = rows(results);
+    let mut blocks = Vec::new();
+    if !rows.is_empty() {
+        let seeds = match results.plan.seeds.count {
+            1 => String::new(),
+            seeds => format!(", in the worst of {} seeds", count(seeds)),
+        };
+        blocks.push(Block::Note(format!(
+            "The values above are of the whole cluster. These are of its parts{seeds}:"
+        )));
 
-    let mut text =
-        "The first table covers the whole cluster, and the second only the parts that have a limit"
-            .to_owned();
-    if plan.seeds.count > 1 {
-        text += &format!(", in the worst of {} seeds", count(plan.seeds.count));
+        let mut table = TableBuilder::new(TITLE, rows);
+        table
+            .text("of", |row| row.subject)
+            .text("metric", |row| row.quantity())
+            .number("limit", |row| row.limit().into());
+        for cell in &results.cells {
+            let names = chain!([cell.profile.clone()], results.plan.settings(cell.cell));
+            table.number(&names.collect_vec().join(", "), |row| row.value(cell));
+        }
+        blocks.push(table.build());
     }
-    vec![table.build(), Block::Note(text + ".")]
+    Section::new("subjects", TITLE, blocks).without_title_in_text()
 }
 
 /// Warns that a table of `metrics` covers all producers, if an expectation limits one of them only for a subject.
-pub(super) fn note(plan: &Plan, metrics: &[Statistic]) -> Option<Block> {
+/// The [`section`] replaces this note.
+pub(super) fn note(results: &PlanResults, metrics: &[Statistic]) -> Option<Block> {
+    if !rows(results).is_empty() {
+        return None;
+    }
+
     let mut limits = Vec::new();
-    for expectation in plan.scenario.expectations() {
+    for expectation in results.plan.scenario.expectations() {
         let Some(subject) = expectation.subject() else {
             continue;
         };

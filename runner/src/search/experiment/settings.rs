@@ -65,8 +65,7 @@ impl Experiment<'_, '_> {
 
         let own_profile = self.original.spec.profile.clone();
         if let Some(rule) = own_profile.custom_rule() {
-            let mut without_rule = own_profile.clone();
-            without_rule.custom = None;
+            let without_rule = self.original.scenario.without_rule(&own_profile);
             let change = RunDifference::WithoutRule(rule.name().to_owned());
             variants.push(self.variant(change, |cell| cell.with_profile(without_rule)));
         }

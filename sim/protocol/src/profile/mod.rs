@@ -258,27 +258,25 @@ impl Profile {
 
     /// Returns this profile with other built-in rules for the ISR, and with their reset after an election.
     ///
-    /// The profile loses the defects of its own ISR profile that `isr_profile` has fixed. It gains no defect, because a
-    /// defect is a known bug of a version, and that version never had these rules.
+    /// The version never had these rules, so their mistakes are not among its known defects, and no fix replaces them.
     pub fn with_isr_profile(&self, isr_profile: IsrProfile) -> Profile {
         if isr_profile == self.isr_profile {
             return self.clone();
         }
 
-        let remaining = Profile::of_isr(isr_profile).defects;
-        let mut defects = self.defects;
-        for defect in [Defect::Kafka4485, Defect::Kafka7128] {
-            if !remaining.contains(defect) {
-                defects = defects.without(&[defect]);
-            }
-        }
-
-        Profile {
+        let mut profile = Profile {
             isr_profile,
             new_leader_reset: isr_profile.original_leader_reset(),
-            defects,
+            defects: self
+                .defects
+                .without(&[Defect::Kafka4485, Defect::Kafka7128]),
             ..self.clone()
+        };
+        // Without this defect, commits would not wait for the followers outside the ISR that the rules wait for.
+        if Defect::ProduceStall.occurs_in(&profile) {
+            profile.defects = profile.defects.with(&[Defect::ProduceStall]);
         }
+        profile
     }
 
     /// Whether the profile is based on a Kafka version, and not on a bare ISR profile.
