@@ -108,7 +108,7 @@ struct History {
     /// Each leader, with the time of its election.
     leaders: Vec<(f64, Option<i32>)>,
     stale_leaders: Vec<StaleLeader>,
-    outages: Vec<UnwritableBand>,
+    outages: Vec<OutageBand>,
     /// The ISR membership of each of [`Partition::brokers`] from each time on; `None` while it has no replica.
     isr: Vec<Vec<(f64, Option<bool>)>>,
 }
@@ -122,14 +122,14 @@ struct StaleLeader {
 serialize_as_array!(StaleLeader: from, until, broker);
 
 /// A period in which producers could not write to a partition.
-struct UnwritableBand {
+struct OutageBand {
     from: f64,
     until: f64,
     reason: String,
     /// Whether some producers could still write because of their `acks`.
     is_partial: bool,
 }
-serialize_as_array!(UnwritableBand: from, until, reason, is_partial);
+serialize_as_array!(OutageBand: from, until, reason, is_partial);
 
 /// An abnormal state of the links from one group of nodes to another.
 #[derive(Serialize)]
@@ -343,7 +343,7 @@ impl History {
                 .map(|&(at, is_in)| (ms(at), is_in))
                 .collect::<Vec<_>>()
         });
-        let outages = history.outages.iter().map(|outage| UnwritableBand {
+        let outages = history.outages.iter().map(|outage| OutageBand {
             from: ms(outage.from_ns),
             until: ms(outage.until_ns),
             reason: describe_outage(outage.reason),

@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{ExplorerModel, Limits, Report, Verdict};
-use isrlab_models::check::{FamilyResults, PropertyResult};
+use isrlab_models::check::{ModelCell, ModelCheckResults};
 use isrlab_runner::{ExitCode, RunError};
 use serde_json::{Value, json};
 use stateright::Model;
@@ -86,7 +86,7 @@ fn listen(port: u16) -> Result<(SocketAddr, TcpListener), RunError> {
 }
 
 /// Returns the report that the page shows for `cell`. This may take another search.
-fn explored_report(results: &FamilyResults, cell: &PropertyResult, mut limits: Limits) -> Report {
+fn explored_report(results: &ModelCheckResults, cell: &ModelCell, mut limits: Limits) -> Report {
     let searched = results.report(cell);
     let is_same_model = searched.model == cell.checker.title;
     let has_result = cell.verdict != Verdict::Inconclusive || cell.is_unconfirmed;
@@ -105,7 +105,7 @@ fn explored_report(results: &FamilyResults, cell: &PropertyResult, mut limits: L
 }
 
 /// Tells the user at which state the page opens, and why.
-fn describe_opening(page: &Page, results: &FamilyResults, cell: &PropertyResult) -> String {
+fn describe_opening(page: &Page, results: &ModelCheckResults, cell: &ModelCell) -> String {
     match page.counterexample {
         Some(_) => format!(
             "The page opens at the end of a counterexample to {}. Click a step to see its state.",
@@ -132,7 +132,7 @@ struct Page {
 }
 
 impl Page {
-    fn new(cell: &PropertyResult, report: &Report, model: &ExplorerModel) -> Self {
+    fn new(cell: &ModelCell, report: &Report, model: &ExplorerModel) -> Self {
         let counterexample_path = |name: &str| {
             let indices = model.path(report.property(name)?.counterexample.as_ref()?)?;
             Some(

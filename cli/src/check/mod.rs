@@ -1,7 +1,7 @@
 //! `isrlab check`: searches every run of some models, prints the results, and saves counterexamples.
 //! The submodule `explore` shows one of those models in a browser.
 //!
-//! A *cell* is the result for one property of one model. [`FamilyResults::selected_cells`] returns those of
+//! A *cell* is the result for one property of one model. [`ModelCheckResults::selected_cells`] returns those of
 //! `--property`, or else all, with the most important first.
 
 mod args;
@@ -15,7 +15,7 @@ use args::{Common, Show};
 pub(crate) use explore::explore;
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::CheckError;
-use isrlab_models::check::{CheckRequest, FamilyResults, PropertyResult, SearchProgress};
+use isrlab_models::check::{CheckRequest, ModelCell, ModelCheckResults, SearchProgress};
 use isrlab_models::parameter::{Argument, ParameterValues};
 use isrlab_protocol::Profile;
 use isrlab_reports::document::check::{
@@ -40,7 +40,7 @@ const LONG_SEARCH_S: f64 = 2.0;
 const ELAPSED_S_MIN: f64 = 1e-3;
 
 /// Does the searches, and shows their progress and their final speed.
-fn search(args: &CheckArgs, request: &CheckRequest) -> Result<FamilyResults, CheckError> {
+fn search(args: &CheckArgs, request: &CheckRequest) -> Result<ModelCheckResults, CheckError> {
     let is_shown = !args.options.output.quiet;
     let display = Display::new(is_shown, "{msg}");
 
@@ -102,10 +102,10 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         Err(error @ CheckError::Contradiction(_)) => {
             let check = Check::new(Fact::SearchesAgree, Status::Violated, error.to_string());
             checks.push(CheckTotal::new(check, request.strictness()));
-            FamilyResults {
+            ModelCheckResults {
                 check: name,
                 summary: vec![error.to_string()],
-                ..FamilyResults::default()
+                ..ModelCheckResults::default()
             }
         }
         results => results.map_err(RunError::refused)?,
@@ -154,7 +154,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 /// Writes the files of `--out`. Returns the path of the most important scenario among them.
 fn write_folder(
     mut folder: Folder,
-    results: &FamilyResults,
+    results: &ModelCheckResults,
     checks: &[CheckTotal],
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
@@ -175,8 +175,8 @@ fn write_folder(
 }
 
 /// Whether `--property` shows a counterexample that `--save` could write.
-fn shows_savable_counterexample(common: &Common, results: &FamilyResults) -> bool {
-    let can_save = |cell: &PropertyResult| {
+fn shows_savable_counterexample(common: &Common, results: &ModelCheckResults) -> bool {
+    let can_save = |cell: &ModelCell| {
         cell.verdict == Verdict::Violated && matches!(results.scenario(cell), Ok(Some(_)))
     };
     !common.search.properties.is_empty() && results.selected_cells().next().is_some_and(can_save)
@@ -186,10 +186,10 @@ fn shows_savable_counterexample(common: &Common, results: &FamilyResults) -> boo
 fn counterexample_command(
     args: &CheckArgs,
     values: &ParameterValues,
-    results: &FamilyResults,
+    results: &ModelCheckResults,
 ) -> Option<String> {
     // The table omits a secondary probe, so its name would mean nothing to the reader.
-    let is_omitted = |cell: &PropertyResult| {
+    let is_omitted = |cell: &ModelCell| {
         cell.kind == PropertyKind::Probe && results.secondary.contains(&cell.property.as_str())
     };
     // An unconfirmed result can lack a counterexample.
@@ -259,7 +259,7 @@ fn trial_command(values: &ParameterValues) -> Option<String> {
 }
 
 /// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
-fn fuzz_command(values: &ParameterValues, results: &FamilyResults) -> Option<String> {
+fn fuzz_command(values: &ParameterValues, results: &ModelCheckResults) -> Option<String> {
     if !values.definitions.has_isr_rules() {
         return None;
     }
@@ -335,7 +335,7 @@ fn view(common: &Common) -> CheckView {
 /// Writes the file of `--save`, and returns its path.
 ///
 /// The simulator cannot replay every run. So this takes the first run that it can, among the most important results.
-fn save(results: &FamilyResults, file: &Path) -> Result<PathBuf, RunError> {
+fn save(results: &ModelCheckResults, file: &Path) -> Result<PathBuf, RunError> {
     let refused = |reason: &str| RunError::refused(format!("--save: {reason}"));
     let mut runs = results
         .selected_cells()
@@ -354,7 +354,7 @@ fn save(results: &FamilyResults, file: &Path) -> Result<PathBuf, RunError> {
 }
 
 /// Returns each counterexample as text, as JSON and, if the simulator can replay it, as a scenario.
-fn counterexample_files(results: &FamilyResults) -> Vec<(String, Vec<u8>)> {
+fn counterexample_files(results: &ModelCheckResults) -> Vec<(String, Vec<u8>)> {
     let mut files = Vec::new();
     let mut taken_names = BTreeSet::new();
     for cell in results.selected_cells() {

@@ -4,7 +4,7 @@ use itertools::Itertools;
 use serde_json::Value;
 
 use crate::common::{Lab, root, unwrapped};
-use crate::page::PageFollower;
+use crate::page::PageRunner;
 
 const PAGE: &str = "docs/findings/kafka-19996.md";
 
@@ -16,10 +16,10 @@ const COLUMNS: [&str; 3] = [
 ];
 
 /// Returns the cells of the page's only sweep that has `words` in its command.
-fn cells(reader: &PageFollower, words: &str) -> Vec<Value> {
-    let lines = reader.outputs.keys().filter(|line| line.contains(words));
+fn cells(runner: &PageRunner, words: &str) -> Vec<Value> {
+    let lines = runner.outputs.keys().filter(|line| line.contains(words));
     let line = lines.exactly_one().ok().unwrap();
-    let got = reader
+    let got = runner
         .lab
         .run_line(&format!("{line} --no-files --format json"));
     got.json()["cells"].as_array().unwrap().clone()
@@ -62,31 +62,31 @@ fn rows(cells: &[Value]) -> String {
 #[test]
 #[ignore = "16 million states: .ci/full searches"]
 fn the_page_has_the_figures_of_its_commands() {
-    let mut reader = PageFollower::new(&[]);
-    reader.lab = Lab::with_files_of("cli/examples/slow-followers");
-    reader.follow(PAGE);
+    let mut runner = PageRunner::new(&[]);
+    runner.lab = Lab::with_files_of("cli/examples/slow-followers");
+    runner.follow(PAGE);
 
-    let ticket = cells(&reader, "sweep kafka-19996");
+    let ticket = cells(&runner, "sweep kafka-19996");
     let [kafka, _, rule] = columns(&ticket).map(|cell| statistic(cell, "isr_shrinks", "mean"));
-    let trial = cells(&reader, "sweep rule-trial");
+    let trial = cells(&runner, "sweep rule-trial");
     let outcomes = columns(&trial).map(|cell| cell["outcome"].as_str().unwrap());
     let mut quotes = vec![
         format!("reduces the removals from {kafka:.0} to {rule:.0} in ten minutes"),
         rows(&ticket),
-        rows(&cells(&reader, "down-slow.toml --rule caught-up-join")),
+        rows(&cells(&runner, "down-slow.toml --rule caught-up-join")),
         format!("| {} |", outcomes.join(" | ")),
     ];
 
     // These sweeps have two cells: Kafka, and then the rule.
     let growth = |words, metric| {
-        let cells = cells(&reader, words);
+        let cells = cells(&runner, words);
         let mut values = cells.iter().map(|cell| seconds(cell, metric, "max"));
         format!("grows from {}", values.join(" to "))
     };
     quotes.push(growth("both-slow.toml", "produce_wait_ms_max"));
     quotes.push(growth("--profile kafka-3.6", "unavailable_ms_max"));
 
-    let crash = cells(&reader, "slow-then-leader-dies.toml");
+    let crash = cells(&runner, "slow-then-leader-dies.toml");
     for (version, name, subject) in [
         ("1", "max", "the worst seed loses"),
         ("0", "mean", "the mean is"),
@@ -103,7 +103,7 @@ fn the_page_has_the_figures_of_its_commands() {
     for quote in quotes {
         assert!(page.contains(&quote), "the page lacks: {quote}");
     }
-    reader.assert_printed(
+    runner.assert_printed(
         "isrlab check isr --rule caught-up-join --rule hold-needed --strict --timeout 30m",
         &["✓ 15 s ✓ 35 s"],
     );

@@ -197,7 +197,7 @@ fn repeatable(line: &str) -> Vec<String> {
 }
 
 /// Follows pages in one folder, and runs each distinct command once.
-pub(crate) struct PageFollower {
+pub(crate) struct PageRunner {
     pub lab: Lab,
     /// Options to append, by command line.
     extra_options: BTreeMap<&'static str, &'static str>,
@@ -205,9 +205,9 @@ pub(crate) struct PageFollower {
     pub outputs: BTreeMap<String, String>,
 }
 
-impl PageFollower {
+impl PageRunner {
     pub(crate) fn new(extra_options: &[(&'static str, &'static str)]) -> Self {
-        PageFollower {
+        PageRunner {
             lab: Lab::new(),
             extra_options: extra_options.iter().copied().collect(),
             outputs: BTreeMap::new(),
@@ -319,7 +319,7 @@ pub(crate) fn parse_commands(texts: &[String]) -> usize {
 fn a_wrong_page_fails() {
     let passes = |text: &str| {
         std::panic::catch_unwind(|| {
-            let mut reader = PageFollower::new(&[]);
+            let mut reader = PageRunner::new(&[]);
             reader.lab.write("page.md", text);
             parse_commands(&[text.to_owned()]);
             reader.follow(reader.lab.path("page.md").to_str().unwrap());

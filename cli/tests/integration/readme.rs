@@ -9,7 +9,7 @@ use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
 use crate::default_output::assert_starts_with_summary;
 use crate::links::pages;
-use crate::page::{PageFollower, parse_commands};
+use crate::page::{PageRunner, parse_commands};
 
 #[track_caller]
 fn assert_fits_screen(output: &str, lines_max: usize) {
@@ -29,36 +29,36 @@ fn the_commands_of_all_pages_parse() {
 fn the_readme_works() {
     // The test of the formula below runs the whole map, and compares its figure.
     let one_rate = "--vary producer.p.arrivals.rate=90/s --seeds 1 --duration 1s";
-    let mut reader = PageFollower::new(&[("isrlab sweep flapping-map", one_rate)]);
-    reader.follow("README.md");
-    reader.assert_drew(
+    let mut runner = PageRunner::new(&[("isrlab sweep flapping-map", one_rate)]);
+    runner.follow("README.md");
+    runner.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
         "docs/findings/kafka-4485.svg",
     );
-    let figure = reader.lab.read("isrlab-out/kafka-4485/timeline.svg");
+    let figure = runner.lab.read("isrlab-out/kafka-4485/timeline.svg");
     assert!(figure.contains(">proposed-4485, post-4485<"));
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 30);
+    assert_fits_screen(&runner.outputs["isrlab replay kafka-4485"], 30);
 }
 
 /// These pages share their most expensive commands, and one reader runs each command once.
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_pages_on_the_four_models_work() {
-    let mut reader = PageFollower::new(&[("isrlab check isr", "--junit survey.xml")]);
-    follow_findings_on_isr(&mut reader);
-    follow_findings_on_lags(&mut reader);
-    follow_findings_on_timestamps(&mut reader);
-    reader.follow("docs/findings/sources.md");
-    reader.follow("docs/guides/models.md");
+    let mut runner = PageRunner::new(&[("isrlab check isr", "--junit survey.xml")]);
+    follow_findings_on_isr(&mut runner);
+    follow_findings_on_lags(&mut runner);
+    follow_findings_on_timestamps(&mut runner);
+    runner.follow("docs/findings/sources.md");
+    runner.follow("docs/guides/models.md");
 
     for model in ["isr", "mirror-lag", "share-lag", "timestamps"] {
-        assert_starts_with_summary(&reader.outputs[&format!("isrlab check {model}")]);
+        assert_starts_with_summary(&runner.outputs[&format!("isrlab check {model}")]);
     }
 }
 
-fn follow_findings_on_isr(reader: &mut PageFollower) {
-    reader.follow("docs/findings/isr.md");
-    reader.assert_printed(
+fn follow_findings_on_isr(runner: &mut PageRunner) {
+    runner.follow("docs/findings/isr.md");
+    runner.assert_printed(
         "isrlab check isr",
         &[
             "(proposed-4485) can keep a healthy follower out of the ISR forever",
@@ -67,27 +67,27 @@ fn follow_findings_on_isr(reader: &mut PageFollower) {
             "assumes that the ISR keeps min.insync.replicas",
         ],
     );
-    reader.assert_printed(
+    runner.assert_printed(
         "isrlab check isr --profile post-4485 --property earlier-commits",
         &["is in the ISR, and lacks record 2, which the previous leader committed"],
     );
-    reader.assert_printed(
+    runner.assert_printed(
         "isrlab check isr --profile equal-leo --property g2",
         &["Broker 2 does not fetch for 12.5 s"],
     );
-    reader.assert_printed(
+    runner.assert_printed(
         "isrlab replay kafka-19996 --verbose",
         &["at least 152.02 s"],
     );
-    assert_fits_screen(&reader.outputs["isrlab check isr"], 37);
-    let xml = reader.lab.read("survey.xml");
+    assert_fits_screen(&runner.outputs["isrlab check isr"], 37);
+    let xml = runner.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }
 
-fn follow_findings_on_lags(reader: &mut PageFollower) {
-    reader.follow("docs/findings/lag.md");
-    reader.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
-    reader.assert_printed(
+fn follow_findings_on_lags(runner: &mut PageRunner) {
+    runner.follow("docs/findings/lag.md");
+    runner.assert_printed("isrlab check mirror-lag", &["limits: 3 records."]);
+    runner.assert_printed(
         "isrlab check share-lag",
         &[
             "limits: 2 records, 2 writes in flight, Kafka 4.4.",
@@ -95,25 +95,25 @@ fn follow_findings_on_lags(reader: &mut PageFollower) {
         ],
     );
     for name in ["kafka-14112", "kip-1226"] {
-        assert_fits_screen(&reader.outputs[&format!("isrlab replay {name}")], 30);
-        reader.assert_drew(
+        assert_fits_screen(&runner.outputs[&format!("isrlab replay {name}")], 30);
+        runner.assert_drew(
             &format!("isrlab-out/{name}/lag.svg"),
             &format!("docs/findings/{name}.svg"),
         );
     }
 }
 
-fn follow_findings_on_timestamps(reader: &mut PageFollower) {
-    reader.follow("docs/findings/timestamps.md");
-    reader.assert_printed(
+fn follow_findings_on_timestamps(runner: &mut PageRunner) {
+    runner.follow("docs/findings/timestamps.md");
+    runner.assert_printed(
         "isrlab check timestamps",
         &["limits: 2 records, clocks 0 to 2, leader epochs 0 to 1."],
     );
-    reader.assert_drew(
+    runner.assert_drew(
         "isrlab-out/kafka-3026/timestamps.svg",
         "docs/findings/timestamps.svg",
     );
-    assert_fits_screen(&reader.outputs["isrlab replay kafka-3026"], 35);
+    assert_fits_screen(&runner.outputs["isrlab replay kafka-3026"], 35);
 }
 
 #[test]
@@ -172,23 +172,23 @@ fn a_changed_setting_gives_the_full_report() {
 #[ignore = "slow: .ci/run"]
 fn the_examples_of_the_four_crates_work() {
     for folder in ["sim", "models", "scenarios", "reports"] {
-        PageFollower::new(&[]).follow(&format!("{folder}/README.md"));
+        PageRunner::new(&[]).follow(&format!("{folder}/README.md"));
     }
 }
 
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_tutorial_works() {
-    let mut reader = PageFollower::new(&[]);
-    reader.follow("docs/tutorial.md");
-    reader.assert_printed(
+    let mut runner = PageRunner::new(&[]);
+    runner.follow("docs/tutorial.md");
+    runner.assert_printed(
         "isrlab replay kafka-4485 --rule slack.toml",
         &[
             "slack 0 0 0",
             "! under pre-4485, a leader removed followers",
         ],
     );
-    reader.assert_drew(
+    runner.assert_drew(
         "rates/differences-under_replicated_ms.svg",
         "docs/tutorial.svg",
     );
@@ -196,10 +196,10 @@ fn the_tutorial_works() {
 
 #[test]
 fn the_page_on_replication_works() {
-    let mut reader = PageFollower::new(&[]);
-    reader.follow("docs/replication.md");
+    let mut runner = PageRunner::new(&[]);
+    runner.follow("docs/replication.md");
     for name in ["paused", "isolated"] {
-        reader.assert_drew(
+        runner.assert_drew(
             &format!("isrlab-out/{name}/timeline.svg"),
             &format!("docs/replication-{name}.svg"),
         );
@@ -208,12 +208,12 @@ fn the_page_on_replication_works() {
 
 #[test]
 fn the_guide_to_a_flapping_isr_works() {
-    PageFollower::new(&[]).follow("docs/guides/isr-flaps.md");
+    PageRunner::new(&[]).follow("docs/guides/isr-flaps.md");
 }
 
 #[test]
 fn the_examples_of_the_reference_to_models_work() {
-    PageFollower::new(&[]).follow("docs/reference/models.md");
+    PageRunner::new(&[]).follow("docs/reference/models.md");
 }
 
 /// Retention deletes the records that the worker has not processed, and that lowers the lag too.
@@ -230,13 +230,13 @@ fn a_limit_on_the_lag_alone_passes_a_group_that_does_not_keep_up() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_timeouts_works() {
-    let mut reader = PageFollower::new(&[]);
-    reader.follow("docs/guides/timeouts.md");
-    reader.assert_drew(
+    let mut runner = PageRunner::new(&[]);
+    runner.follow("docs/guides/timeouts.md");
+    runner.assert_drew(
         "isrlab-out/zone/overview.svg",
         "docs/guides/timeouts-defaults.svg",
     );
-    reader.assert_drew(
+    runner.assert_drew(
         "timeouts/lines-unavailable_ms_max.svg",
         "docs/guides/timeouts-sweep.svg",
     );
@@ -246,14 +246,14 @@ fn the_guide_to_timeouts_works() {
 #[ignore = "2,000 runs: .ci/full searches"]
 fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
     let page = "docs/guides/timeouts.md";
-    let mut reader = PageFollower::new(&[]);
-    reader.follow(page);
+    let mut runner = PageRunner::new(&[]);
+    runner.follow(page);
     let text = std::fs::read_to_string(root().join(page)).unwrap();
     for name in ["zone", "zone-and-controller"] {
         let options = "--properties fast.properties --seeds 1000 --strict";
         let command = format!("isrlab sweep {name}.toml {options} --out {name}");
-        reader.lab.run_line(&command).code(0);
-        let runs = reader.lab.rows(&format!("{name}/summary.csv"));
+        runner.lab.run_line(&command).code(0);
+        let runs = runner.lab.rows(&format!("{name}/summary.csv"));
         let [outage, gap] = ["unavailable_ms_max", "consumer_gap_ms_max"].map(|metric| {
             let times_ms = runs.iter().map(|run| run[metric].parse::<f64>().unwrap());
             times_ms.fold(0.0, f64::max) / 1_000.0
@@ -266,9 +266,9 @@ fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guides_to_scenarios_and_their_gate_work() {
-    let mut reader = PageFollower::new(&[]);
-    reader.follow("docs/guides/scenario.md");
-    reader.follow("docs/guides/replay.md");
+    let mut runner = PageRunner::new(&[]);
+    runner.follow("docs/guides/scenario.md");
+    runner.follow("docs/guides/replay.md");
 
     let gate = "isrlab replay gate.toml --strict";
     for (setting, code) in [
@@ -277,31 +277,31 @@ fn the_guides_to_scenarios_and_their_gate_work() {
         ("producer.app.acks=1", 1),
     ] {
         let command = format!("{gate} --set {setting}");
-        reader.lab.run_line(&command).code(code);
+        runner.lab.run_line(&command).code(code);
     }
 }
 
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_ci_works() {
-    let mut reader = PageFollower::new(&[]);
-    reader.follow("docs/guides/ci.md");
+    let mut runner = PageRunner::new(&[]);
+    runner.follow("docs/guides/ci.md");
 
     // Each line of the workflow passes with the options that the action adds.
-    let workflow = reader.lab.read("kafka.yml");
+    let workflow = runner.lab.read("kafka.yml");
     for input in ["replay", "fuzz", "check"] {
         let (_, rest) = workflow.split_once(&format!(" {input}: |\n")).unwrap();
         let indent = " ".repeat(12);
         assert!(rest.starts_with(&indent), "{input} has no lines");
         for arguments in rest.lines().map_while(|line| line.strip_prefix(&indent)) {
             let command = format!("isrlab {input} {arguments} --strict --force --junit job.xml");
-            reader.lab.run_line(&command).code(0);
+            runner.lab.run_line(&command).code(0);
         }
     }
 
     let gate = "isrlab replay mine.toml --properties server.properties --strict --junit gate.xml";
     for (min_isr, code) in [(1, 0), (3, 1)] {
-        let lab = &reader.lab;
+        let lab = &runner.lab;
         lab.write(
             "server.properties",
             format!("min.insync.replicas={min_isr}"),
@@ -316,7 +316,7 @@ fn the_guide_to_ci_works() {
 fn the_guides_to_sweeps_and_searches_work() {
     for guide in ["sweep", "fuzzing", "own-formula"] {
         // The test of the formula below runs the whole map.
-        PageFollower::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
+        PageRunner::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
             .follow(&format!("docs/guides/{guide}.md"));
     }
 }
@@ -324,12 +324,12 @@ fn the_guides_to_sweeps_and_searches_work() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_your_own_rule_works() {
-    let mut reader = PageFollower::new(&[]);
-    reader
+    let mut runner = PageRunner::new(&[]);
+    runner
         .lab
         .write("load.csv", include_str!("../../examples/load.csv"));
-    reader.follow("docs/guides/own-rule.md");
-    reader.assert_printed(
+    runner.follow("docs/guides/own-rule.md");
+    runner.assert_printed(
         "isrlab check isr --rule mine.toml --profile equal-leo --profile mine",
         &[
             "✓ 15 s ✓ 30 s",
@@ -340,10 +340,10 @@ fn the_guide_to_your_own_rule_works() {
 
     // The notebook and the findings use the same scenario.
     assert_eq!(
-        reader.lab.read("followers.toml"),
+        runner.lab.read("followers.toml"),
         include_str!("../../examples/followers.toml").trim_end()
     );
-    reader.assert_drew(
+    runner.assert_drew(
         "compared/differences-unavailable_ms.svg",
         "docs/guides/own-rule.svg",
     );
@@ -352,13 +352,13 @@ fn the_guide_to_your_own_rule_works() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_your_cluster_works() {
-    let mut reader = PageFollower::new(&[("isrlab replay large.toml", "--duration 1s --no-files")]);
-    reader.follow("docs/guides/your-cluster.md");
-    reader.assert_drew(
+    let mut runner = PageRunner::new(&[("isrlab replay large.toml", "--duration 1s --no-files")]);
+    runner.follow("docs/guides/your-cluster.md");
+    runner.assert_drew(
         "throttles/lines-recovery_ms.svg",
         "docs/guides/throttles-recovery.svg",
     );
-    reader.assert_drew(
+    runner.assert_drew(
         "throttles/lines-produce_latency_p99_ms.svg",
         "docs/guides/throttles.svg",
     );

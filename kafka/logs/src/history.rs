@@ -55,7 +55,7 @@ impl IsrChangeStatus {
 
 /// The way in which a replica moved in a [`LoggedIsrChange`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum IsrMove {
+pub enum MembershipChange {
     /// The replica is only in the old ISR.
     Left,
     /// The replica is only in the new ISR.
@@ -102,10 +102,10 @@ impl LoggedIsrChange {
     ///
     /// A leader never proposes to add and remove replicas in one change. But if its expansion completes a reassignment,
     /// the controller removes the old replicas in the same change (`PartitionChangeBuilder`).
-    pub fn author_of(&self, direction: IsrMove) -> Author {
+    pub fn author_of(&self, direction: MembershipChange) -> Author {
         let mut directions = self.replicas().map(|(_, direction)| direction);
         match self.author {
-            Author::Leader if direction == IsrMove::Left && !directions.all_equal() => {
+            Author::Leader if direction == MembershipChange::Left && !directions.all_equal() => {
                 Author::Controller
             }
             author => author,
@@ -113,11 +113,11 @@ impl LoggedIsrChange {
     }
 
     /// Returns the broker id of each replica that leaves, and then of each that joins.
-    pub fn replicas(&self) -> impl Iterator<Item = (i32, IsrMove)> {
+    pub fn replicas(&self) -> impl Iterator<Item = (i32, MembershipChange)> {
         let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));
         let joined = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
-        left.map(|&id| (id, IsrMove::Left))
-            .chain(joined.map(|&id| (id, IsrMove::Joined)))
+        left.map(|&id| (id, MembershipChange::Left))
+            .chain(joined.map(|&id| (id, MembershipChange::Joined)))
     }
 }
 

@@ -925,7 +925,7 @@ mod tests {
                 .iter()
                 .flat_map(|change| change.replicas())
                 .collect();
-            let removals = [4, 3, 2].map(|broker| (broker, crate::IsrMove::Left));
+            let removals = [4, 3, 2].map(|broker| (broker, crate::MembershipChange::Left));
             assert_eq!(changes, removals, "{second}");
         }
     }

@@ -27,8 +27,8 @@ use std::path::PathBuf;
 
 pub use controller::{BulkChange, ControllerGap};
 pub use history::{
-    IsrChangeStatus, IsrMove, LoggedBrokerChange, LoggedElection, LoggedHistory, LoggedIsrChange,
-    Partition,
+    IsrChangeStatus, LoggedBrokerChange, LoggedElection, LoggedHistory, LoggedIsrChange,
+    MembershipChange, Partition,
 };
 pub use input::{EventLine, LogInput};
 pub use line::{Author, NO_LEADER, Offsets};

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::history::{IsrChangeStatus, IsrMove, LoggedHistory, LoggedIsrChange};
+use super::history::{IsrChangeStatus, LoggedHistory, LoggedIsrChange, MembershipChange};
 use super::line::Author;
 use super::scan::{Name, Period};
 
@@ -132,7 +132,7 @@ pub struct Summary {
 struct Row<'a> {
     change: &'a LoggedIsrChange,
     broker: i32,
-    direction: IsrMove,
+    direction: MembershipChange,
     /// The time since the replica left, if it returns and both times are known.
     absence_ms: Option<i64>,
 }
@@ -140,7 +140,7 @@ struct Row<'a> {
 impl Row<'_> {
     /// Whether the replica really left the ISR.
     fn is_removal(&self) -> bool {
-        self.direction == IsrMove::Left && self.change.status.is_applied()
+        self.direction == MembershipChange::Left && self.change.status.is_applied()
     }
 
     /// Returns how far the log of a removed replica ended before the leader's; `None` if the line lacks either.
@@ -202,7 +202,10 @@ impl Summary {
 fn left_repeatedly(history: &LoggedHistory, rows: &[Row<'_>]) -> Vec<Repeated> {
     let mut repeated = Vec::new();
     for ((partition, broker), rows) in group_by(rows, |row| (row.change.partition, row.broker)) {
-        let removals = || rows.iter().filter(|row| row.direction == IsrMove::Left);
+        let removals = || {
+            rows.iter()
+                .filter(|row| row.direction == MembershipChange::Left)
+        };
         let applied = removals().filter(|row| row.is_removal()).count();
         let without_effect = removals().count() - applied;
 
@@ -270,7 +273,7 @@ fn rows(history: &LoggedHistory) -> Vec<Row<'_>> {
         for (broker, direction) in change.replicas() {
             let replica = (change.partition, broker);
             let mut absence_ms = None;
-            if change.status.is_applied() && direction == IsrMove::Joined {
+            if change.status.is_applied() && direction == MembershipChange::Joined {
                 let left_ms = left_at.remove(&replica).flatten();
                 if let Some(left_ms) = left_ms
                     && let Some(joined_ms) = change.exact_time()
@@ -298,7 +301,7 @@ fn counts(rows: &[&Row<'_>]) -> ReplicaCounts {
         match row.change.status {
             IsrChangeStatus::Proposed => counts.proposed += 1,
             IsrChangeStatus::Refused => counts.refused += 1,
-            _ if row.direction == IsrMove::Joined => counts.joined += 1,
+            _ if row.direction == MembershipChange::Joined => counts.joined += 1,
             _ => counts.left += 1,
         }
         if row.change.status == IsrChangeStatus::Written {
@@ -334,7 +337,7 @@ fn bursts(rows: &[Row<'_>]) -> Vec<IsrChangeBurst> {
             });
             bursts.push(IsrChangeBurst {
                 period: Period::of(burst.iter().map(|(at, _)| *at)),
-                is_expansion: direction == IsrMove::Joined,
+                is_expansion: direction == MembershipChange::Joined,
                 status,
                 leaders: changes().map(|change| change.leader).collect(),
                 replicas: group_by(burst, |(_, row)| row.broker)

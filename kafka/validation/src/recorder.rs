@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_logs::{Author, IsrMove, Logs, NO_LEADER, number_after, parse_time};
+use isrlab_logs::{Author, Logs, MembershipChange, NO_LEADER, number_after, parse_time};
 use isrlab_sim::history::Findings;
 use itertools::Itertools;
 
@@ -168,8 +168,9 @@ fn partition_events(
                 });
                 let nearest =
                     logged.min_by_key(|change| change.time_ms.unwrap_or(0).abs_diff(new.time_ms));
-                let by_leader =
-                    nearest.is_some_and(|change| change.author_of(IsrMove::Left) == Author::Leader);
+                let by_leader = nearest.is_some_and(|change| {
+                    change.author_of(MembershipChange::Left) == Author::Leader
+                });
                 add(RecordedEvent::Isr {
                     partition,
                     to,

@@ -1,7 +1,7 @@
 //! The expected results: the tables in `models/expected`.
 //!
 //! A row is about one property of one model within one bound. Any change fails a
-//! [survey](super::FamilyResults::survey), even a violation that is no longer found.
+//! [survey](super::ModelCheckResults::survey), even a violation that is no longer found.
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
 use itertools::Itertools;
@@ -32,7 +32,7 @@ pub struct ExpectedResult {
 
 /// How a result compares with the table.
 #[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
-pub enum ExpectedMatch {
+pub enum SnapshotComparison {
     /// The search is complete, and agrees with the table.
     #[strum(to_string = "as expected")]
     AsExpected,
@@ -47,14 +47,14 @@ pub enum ExpectedMatch {
     NotInTable,
 }
 
-impl ExpectedMatch {
+impl SnapshotComparison {
     /// Whether the result contradicts the table.
     pub fn is_changed(&self) -> bool {
         matches!(self, Self::Changed(_))
     }
 }
 
-isrlab_protocol::serialize_as! { ExpectedMatch: |comparison| comparison.to_string(); }
+isrlab_protocol::serialize_as! { SnapshotComparison: |comparison| comparison.to_string(); }
 
 /// Returns the rows of all tables.
 pub fn table() -> Vec<ExpectedResult> {
@@ -81,12 +81,12 @@ pub fn compare(
     table: &[ExpectedResult],
     report: &Report,
     property: &PropertyReport,
-) -> ExpectedMatch {
+) -> SnapshotComparison {
     let expected = table
         .iter()
         .find(|row| row.model == report.model && row.property == property.name);
     let Some(expected) = expected else {
-        return ExpectedMatch::NotInTable;
+        return SnapshotComparison::NotInTable;
     };
 
     let mut differences = Vec::new();
@@ -125,8 +125,8 @@ pub fn compare(
     }
 
     match (differences.is_empty(), report.is_complete()) {
-        (false, _) => ExpectedMatch::Changed(differences.join("; ")),
-        (true, true) => ExpectedMatch::AsExpected,
-        (true, false) => ExpectedMatch::Unfinished,
+        (false, _) => SnapshotComparison::Changed(differences.join("; ")),
+        (true, true) => SnapshotComparison::AsExpected,
+        (true, false) => SnapshotComparison::Unfinished,
     }
 }

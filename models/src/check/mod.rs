@@ -1,7 +1,7 @@
 //! The pipeline that all checks share.
 //!
 //! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`CheckRequest`]
-//! describes, searches each, compares the results with the tables in `models/expected`, and returns [`FamilyResults`].
+//! describes, searches each, compares the results with the tables in `models/expected`, and returns [`ModelCheckResults`].
 //!
 //! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
 //! the check, and a *probe* only answers a question. The user changes that with the *gate*: `--require` and `--allow`.
@@ -17,14 +17,14 @@ pub(crate) mod summary;
 use std::sync::Arc;
 
 pub(crate) use excuses::Situation;
-pub use expected::{ExpectedMatch, ExpectedResult, compare, table};
+pub use expected::{ExpectedResult, SnapshotComparison, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_runner::{CheckId, Gate, Status, Strictness};
 use isrlab_scenarios::CheckNames;
 use itertools::Itertools;
 pub use judged::Judged;
 pub(crate) use results::CellSource;
-pub use results::{FamilyResults, Glossary, ProfileNoun, ProfileResult, PropertyResult, Sentence};
+pub use results::{Glossary, ModelCell, ModelCheckResults, ProfileNoun, ProfileResult, Sentence};
 pub use search::SearchProgress;
 pub(crate) use search::SearchRunner;
 
@@ -45,8 +45,8 @@ pub struct ModelFamily {
     pub about: &'static str,
     /// The options of the subcommand. The first one selects the profiles.
     pub parameters: &'static [ModelParameter],
-    /// Sets [`FamilyResults::summary`]. It may also reword the other texts.
-    pub(crate) summarize: fn(&mut FamilyResults),
+    /// Sets [`ModelCheckResults::summary`]. It may also reword the other texts.
+    pub(crate) summarize: fn(&mut ModelCheckResults),
     pub(crate) models: Models,
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum Models {
     /// Builds the models, in the order of the results.
     Listed(fn(&ParameterValues) -> Result<Vec<StateSpace>, CheckError>),
     /// Runs its own searches with stateright, and analyses the models before or after them.
-    Derived(fn(&mut SearchRunner<'_>, &mut FamilyResults) -> Result<(), CheckError>),
+    Derived(fn(&mut SearchRunner<'_>, &mut ModelCheckResults) -> Result<(), CheckError>),
 }
 
 /// The input of [`ModelFamily::run`].
@@ -68,7 +68,7 @@ pub struct CheckRequest {
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
-    /// The properties whose counterexamples are wanted: see [`FamilyResults::selected`]. A violation of such a
+    /// The properties whose counterexamples are wanted: see [`ModelCheckResults::selected`]. A violation of such a
     /// guarantee fails, even if it is stored or excused. Unless all of them are probes, only these properties and the
     /// required ones are [`Judged`].
     pub properties: Vec<String>,
@@ -151,10 +151,10 @@ impl CheckRequest {
     }
 
     /// Whether a violation of `property` passes, because a survey has found it as it is stored.
-    pub(crate) fn expects(&self, property: &str, comparison: &ExpectedMatch) -> bool {
+    pub(crate) fn expects(&self, property: &str, comparison: &SnapshotComparison) -> bool {
         let is_as_stored = matches!(
             comparison,
-            ExpectedMatch::AsExpected | ExpectedMatch::Unfinished
+            SnapshotComparison::AsExpected | SnapshotComparison::Unfinished
         );
         self.values.is_survey() && is_as_stored && !self.names(property)
     }
@@ -190,16 +190,16 @@ impl ModelFamily {
         &self,
         request: &CheckRequest,
         on_progress: &mut dyn FnMut(SearchProgress),
-    ) -> Result<FamilyResults, CheckError> {
+    ) -> Result<ModelCheckResults, CheckError> {
         let values = &request.values;
         let search = &mut SearchRunner::new(request, on_progress);
-        let mut results = FamilyResults {
+        let mut results = ModelCheckResults {
             check: self.name,
             about: self.question(values),
             profile_noun: ProfileNoun::Profile,
             survey: values.is_survey(),
             gate: request.gate.clone(),
-            ..FamilyResults::default()
+            ..ModelCheckResults::default()
         };
 
         match self.models {
@@ -230,8 +230,8 @@ impl ModelFamily {
         }
     }
 
-    /// Completes [`FamilyResults::summary`], which so far has only the warnings of the searches.
-    fn write_summary(&self, request: &CheckRequest, results: &mut FamilyResults) {
+    /// Completes [`ModelCheckResults::summary`], which so far has only the warnings of the searches.
+    fn write_summary(&self, request: &CheckRequest, results: &mut ModelCheckResults) {
         let warnings = results.summary.clone();
         (self.summarize)(results);
         summary::lead_with_unexpected(results);

@@ -4,8 +4,8 @@
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
 //! must hold.
 //!
-//! [`FamilyResults::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with
-//! its worst cell under each profile and condition. [`FamilyResults::checks`] turns cells into the checks that decide
+//! [`ModelCheckResults::matrix`] has all cells. A [`Sentence`] is one row of the table that the user sees: a property, with
+//! its worst cell under each profile and condition. [`ModelCheckResults::checks`] turns cells into the checks that decide
 //! the exit code. The *gate* applies `--require` and `--allow` to them.
 //!
 //! # When a violation passes
@@ -28,8 +28,8 @@
 //! [`ModelFamily::run`](super::ModelFamily::run) builds the results in three steps:
 //!
 //! 1. The check searches its models, adds their reports and cells, and groups the cells into sentences.
-//! 2. [`FamilyResults::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
-//!    [`PropertyResult::fails`], [`Sentence::allowed`] and [`FamilyResults::selected`] have no meaning.
+//! 2. [`ModelCheckResults::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
+//!    [`ModelCell::fails`], [`Sentence::allowed`] and [`ModelCheckResults::selected`] have no meaning.
 //! 3. The check writes the summary from the judged results.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,11 +41,11 @@ use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status, S
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::expected::{ExpectedMatch, compare, table};
+use super::expected::{SnapshotComparison, compare, table};
 use super::{CheckRequest, Judged, Situation, StateSpace};
 use crate::replay::ReplayError;
 
-/// The evidence of a cell with [`PropertyResult::is_unconfirmed`].
+/// The evidence of a cell with [`ModelCell::is_unconfirmed`].
 const UNCONFIRMED: &str = "a possible violation is not confirmed";
 
 /// What a check calls its profiles.
@@ -73,7 +73,7 @@ impl ProfileNoun {
 
 /// The output of [`ModelFamily::run`](super::ModelFamily::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
-pub struct FamilyResults {
+pub struct ModelCheckResults {
     /// The name of the check.
     pub check: &'static str,
     /// The question of the check. It names no ticket if the user has given a rule or an invariant.
@@ -109,7 +109,7 @@ pub struct FamilyResults {
     /// The bounds of the search, in sentences. The first has the main ones, and should fit on one line.
     pub searched: Vec<String>,
     /// The individual results, in display order.
-    pub matrix: Vec<PropertyResult>,
+    pub matrix: Vec<ModelCell>,
     /// The indices in `matrix` for [`CheckRequest::properties`], or all if that is empty. The most important comes
     /// first.
     pub selected: Vec<usize>,
@@ -138,7 +138,7 @@ pub struct Glossary {
 
 /// The result for one property of one model.
 #[derive(Serialize)]
-pub struct PropertyResult {
+pub struct ModelCell {
     /// The name of the profile, such as `kip-320`; in the survey of `check cluster`, the name of the search.
     pub profile: String,
     /// The name of the condition; `None` if the check has no `--condition`.
@@ -164,7 +164,7 @@ pub struct PropertyResult {
     /// See [`PropertyReport::counterexample_states`].
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
-    pub comparison: ExpectedMatch,
+    pub comparison: SnapshotComparison,
     /// The listed reason for this violation, if it is excused.
     pub excuse: Option<&'static str>,
     /// Whether a survey expects this violation. It is set once all searches have ended.
@@ -173,7 +173,7 @@ pub struct PropertyResult {
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
     pub(crate) when: String,
-    /// An index into [`FamilyResults::reports`].
+    /// An index into [`ModelCheckResults::reports`].
     pub(crate) report: usize,
     /// A model that has the property, for stateright's Explorer.
     #[serde(skip)]
@@ -182,10 +182,10 @@ pub struct PropertyResult {
     pub(crate) scenario: ToScenario,
 }
 
-/// Implements [`FamilyResults::scenario`], given the cell's counterexample.
+/// Implements [`ModelCheckResults::scenario`], given the cell's counterexample.
 type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayError>>;
 
-/// The search that a cell comes from. Each field becomes the field of [`PropertyResult`] with the same name.
+/// The search that a cell comes from. Each field becomes the field of [`ModelCell`] with the same name.
 pub(crate) struct CellSource {
     pub(crate) profile: String,
     pub(crate) condition: Option<String>,
@@ -193,7 +193,7 @@ pub(crate) struct CellSource {
     pub(crate) report: usize,
 }
 
-impl PropertyResult {
+impl ModelCell {
     /// Returns a key that sorts failures first, then unconfirmed guarantees, other violations and other guarantees.
     pub fn rank(&self) -> impl Ord + use<> {
         let is_guarantee = self.kind == PropertyKind::Guarantee;
@@ -206,11 +206,11 @@ impl PropertyResult {
         )
     }
 
-    /// Returns a cell without an excuse or an exact bound. [`FamilyResults::finish`] judges it.
+    /// Returns a cell without an excuse or an exact bound. [`ModelCheckResults::finish`] judges it.
     pub(crate) fn new(
         source: CellSource,
         property: &PropertyReport,
-        comparison: ExpectedMatch,
+        comparison: SnapshotComparison,
         checker: Arc<Checker>,
         scenario: ToScenario,
     ) -> Self {
@@ -268,11 +268,11 @@ pub struct Sentence {
 /// The worst result of one profile over all its searches under one condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProfileResult {
-    /// See [`PropertyResult::profile`].
+    /// See [`ModelCell::profile`].
     pub profile: String,
-    /// See [`PropertyResult::condition`].
+    /// See [`ModelCell::condition`].
     pub condition: Option<String>,
-    /// The index of the worst cell in [`FamilyResults::matrix`]; `None` if no model has the property.
+    /// The index of the worst cell in [`ModelCheckResults::matrix`]; `None` if no model has the property.
     pub cell: Option<usize>,
     /// The verdict of the worst cell; [`Verdict::NotTested`] if no model has the property.
     pub verdict: Verdict,
@@ -280,7 +280,7 @@ pub struct ProfileResult {
     pub detail: String,
     /// If a property of `check isr` holds: the clusters that the result covers, such as `any number of followers`.
     pub covers: Option<String>,
-    /// See [`PropertyResult::excuse`].
+    /// See [`ModelCell::excuse`].
     pub excuse: Option<&'static str>,
 }
 
@@ -316,7 +316,7 @@ impl Sentence {
     }
 }
 
-impl FamilyResults {
+impl ModelCheckResults {
     /// Whether a property counts as untested. A guarantee must be tested under each profile, and any other property
     /// under at least one.
     ///
@@ -381,10 +381,10 @@ impl FamilyResults {
                     model: report.model.clone(),
                     report: self.reports.len(),
                 };
-                self.matrix.push(PropertyResult {
+                self.matrix.push(ModelCell {
                     when: space.when.clone(),
                     excuse,
-                    ..PropertyResult::new(
+                    ..ModelCell::new(
                         source,
                         property,
                         compare(&table, &report, property),
@@ -439,7 +439,7 @@ impl FamilyResults {
         }
     }
 
-    /// Completes [`FamilyResults::untested`] and [`FamilyResults::unexercised`].
+    /// Completes [`ModelCheckResults::untested`] and [`ModelCheckResults::unexercised`].
     fn record_gaps(&mut self) {
         // These go before the untested parts of the user's rules, which the searches have already added.
         self.untested
@@ -456,7 +456,7 @@ impl FamilyResults {
 
     /// Returns the names of the guarantees that were not judged, because `--property` names others.
     ///
-    /// They are in the order of [`FamilyResults::sentences`], whatever their results. The list is empty without
+    /// They are in the order of [`ModelCheckResults::sentences`], whatever their results. The list is empty without
     /// `--property`, and if that option names only probes.
     pub fn unjudged(&self) -> Vec<&str> {
         self.sentences
@@ -539,7 +539,7 @@ impl FamilyResults {
     }
 
     /// Returns the unconfirmed violations of the judged guarantees: one for each guarantee and profile.
-    pub fn unconfirmed(&self) -> impl Iterator<Item = &PropertyResult> {
+    pub fn unconfirmed(&self) -> impl Iterator<Item = &ModelCell> {
         let guarantees = self
             .judged_sentences()
             .filter(|sentence| sentence.kind == PropertyKind::Guarantee);
@@ -582,7 +582,7 @@ impl FamilyResults {
 
     /// Whether an unconfirmed violation in another search of the same profile counts instead of this cell.
     /// The property is then undecided, even if it holds here.
-    fn is_overruled_by_unconfirmed(&self, cell: &PropertyResult) -> bool {
+    fn is_overruled_by_unconfirmed(&self, cell: &ModelCell) -> bool {
         !cell.is_unconfirmed
             && self.matrix.iter().any(|other| {
                 other.is_unconfirmed
@@ -592,7 +592,7 @@ impl FamilyResults {
     }
 
     /// Returns the check of a cell. Its status is `Violated` only if it fails.
-    fn check_of(&self, cell: &PropertyResult) -> Check {
+    fn check_of(&self, cell: &ModelCell) -> Check {
         let id = CheckId::Model(cell.property.clone());
         if self.survey && cell.comparison.is_changed() {
             let evidence = cell.comparison.to_string();
@@ -633,7 +633,7 @@ impl FamilyResults {
     }
 
     /// Whether a cell has a violation that is excused or allowed, and so has the mark `!`.
-    pub fn is_warning(&self, cell: &PropertyResult) -> bool {
+    pub fn is_warning(&self, cell: &ModelCell) -> bool {
         let is_permitted = cell.excuse.is_some() || self.allows(&cell.property);
         cell.verdict == Verdict::Violated && is_permitted && !cell.fails
     }
@@ -647,7 +647,7 @@ impl FamilyResults {
     ///
     /// # Panics
     /// May panic if the cell is from other results.
-    pub fn report(&self, cell: &PropertyResult) -> &Report {
+    pub fn report(&self, cell: &ModelCell) -> &Report {
         &self.reports[cell.report]
     }
 
@@ -655,14 +655,14 @@ impl FamilyResults {
     ///
     /// # Panics
     /// May panic if the cell is from other results.
-    pub fn property(&self, cell: &PropertyResult) -> &PropertyReport {
+    pub fn property(&self, cell: &ModelCell) -> &PropertyReport {
         self.report(cell)
             .property(&cell.property)
             .expect("the cell was made from this report")
     }
 
     /// Returns the counterexample of a cell.
-    pub fn trace(&self, cell: &PropertyResult) -> Option<&Trace> {
+    pub fn trace(&self, cell: &ModelCell) -> Option<&Trace> {
         self.property(cell).counterexample.as_ref()
     }
 
@@ -670,7 +670,7 @@ impl FamilyResults {
     ///
     /// # Errors
     /// If the simulator cannot replay it.
-    pub fn scenario(&self, cell: &PropertyResult) -> Result<Option<String>, ReplayError> {
+    pub fn scenario(&self, cell: &ModelCell) -> Result<Option<String>, ReplayError> {
         (cell.scenario)(self.trace(cell))
     }
 
@@ -691,8 +691,8 @@ impl FamilyResults {
             .collect()
     }
 
-    /// Returns the cells of [`FamilyResults::selected`].
-    pub fn selected_cells(&self) -> impl Iterator<Item = &PropertyResult> {
+    /// Returns the cells of [`ModelCheckResults::selected`].
+    pub fn selected_cells(&self) -> impl Iterator<Item = &ModelCell> {
         self.selected.iter().map(|&index| &self.matrix[index])
     }
 

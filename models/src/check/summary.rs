@@ -8,7 +8,7 @@ use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_protocol::properties::Property;
 use itertools::Itertools;
 
-use super::results::{FamilyResults, ProfileResult, PropertyResult, Sentence, limits};
+use super::results::{ModelCell, ModelCheckResults, ProfileResult, Sentence, limits};
 use crate::text::{capitalize, listed};
 
 /// The circumstances of a model without faults.
@@ -25,7 +25,7 @@ const MONOTONE: [&str; 2] = [
 ];
 
 /// Returns a sentence for each property, with lag monotonicity first.
-pub(crate) fn sentences(results: &FamilyResults) -> Vec<Sentence> {
+pub(crate) fn sentences(results: &ModelCheckResults) -> Vec<Sentence> {
     results
         .matrix
         .iter()
@@ -36,7 +36,7 @@ pub(crate) fn sentences(results: &FamilyResults) -> Vec<Sentence> {
 }
 
 /// Returns the row for the property of the cell `first`, with a result for each profile and condition.
-fn sentence_of(results: &FamilyResults, first: &PropertyResult) -> Sentence {
+fn sentence_of(results: &ModelCheckResults, first: &ModelCell) -> Sentence {
     let worst_results = results
         .matrix
         .iter()
@@ -54,7 +54,7 @@ fn sentence_of(results: &FamilyResults, first: &PropertyResult) -> Sentence {
 }
 
 /// Returns the worst result among the cells with the same property, profile and condition as `first`.
-fn worst_result(results: &FamilyResults, first: &PropertyResult) -> ProfileResult {
+fn worst_result(results: &ModelCheckResults, first: &ModelCell) -> ProfileResult {
     let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
         cell.property == first.property
             && cell.profile == first.profile
@@ -78,7 +78,7 @@ fn worst_result(results: &FamilyResults, first: &PropertyResult) -> ProfileResul
 }
 
 /// Returns the guarantees that are not allowed to fail.
-pub(crate) fn enforced(results: &FamilyResults) -> impl Iterator<Item = &Sentence> {
+pub(crate) fn enforced(results: &ModelCheckResults) -> impl Iterator<Item = &Sentence> {
     results
         .sentences
         .iter()
@@ -86,7 +86,7 @@ pub(crate) fn enforced(results: &FamilyResults) -> impl Iterator<Item = &Sentenc
 }
 
 /// Returns the profiles under which an [`enforced`] guarantee has this verdict.
-pub(crate) fn profiles_with(results: &FamilyResults, verdict: Verdict) -> Vec<&str> {
+pub(crate) fn profiles_with(results: &ModelCheckResults, verdict: Verdict) -> Vec<&str> {
     enforced(results)
         .flat_map(|sentence| sentence.promising_profiles_with(verdict))
         .unique()
@@ -94,7 +94,7 @@ pub(crate) fn profiles_with(results: &FamilyResults, verdict: Verdict) -> Vec<&s
 }
 
 /// Lists profiles with the user's changes to them.
-fn subjects(results: &FamilyResults, profiles: &[&str], conjunction: &str) -> String {
+fn subjects(results: &ModelCheckResults, profiles: &[&str], conjunction: &str) -> String {
     let names = profiles.iter().map(|&profile| {
         results
             .names_in_summary
@@ -105,7 +105,7 @@ fn subjects(results: &FamilyResults, profiles: &[&str], conjunction: &str) -> St
 }
 
 /// Says which profiles keep all [`enforced`] guarantees, and which violations are allowed.
-pub(crate) fn passing(results: &FamilyResults) -> Option<String> {
+pub(crate) fn passing(results: &ModelCheckResults) -> Option<String> {
     let violating = profiles_with(results, Verdict::Violated);
     let undecided = profiles_with(results, Verdict::Inconclusive);
     let mut profiles = profiles_with(results, Verdict::Holds);
@@ -147,7 +147,7 @@ pub(crate) fn passing(results: &FamilyResults) -> Option<String> {
 }
 
 /// Says under which profiles one property is violated, and under which it holds.
-fn of_property(results: &FamilyResults, sentence: &Sentence) -> Vec<String> {
+fn of_property(results: &ModelCheckResults, sentence: &Sentence) -> Vec<String> {
     let name = &sentence.property;
     let violating = sentence.profiles_with(Verdict::Violated);
     let undecided = sentence.profiles_with(Verdict::Inconclusive);
@@ -176,7 +176,7 @@ fn of_property(results: &FamilyResults, sentence: &Sentence) -> Vec<String> {
 
 /// Returns a summary of the properties that the user has named. It names others only if they fail the check,
 /// which needs `--require`, or that all named properties are probes.
-pub(super) fn of_properties(results: &FamilyResults, names: &[String]) -> Vec<String> {
+pub(super) fn of_properties(results: &ModelCheckResults, names: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     for sentence in &results.sentences {
         if names.contains(&sentence.property) {
@@ -204,7 +204,7 @@ pub(super) fn of_properties(results: &FamilyResults, names: &[String]) -> Vec<St
 }
 
 /// Puts the violations that fail the check in front of a survey's summary, which also has expected ones.
-pub(super) fn lead_with_unexpected(results: &mut FamilyResults) {
+pub(super) fn lead_with_unexpected(results: &mut ModelCheckResults) {
     if !results.survey {
         return;
     }
@@ -233,7 +233,7 @@ pub(super) fn lead_with_unexpected(results: &mut FamilyResults) {
 }
 
 /// Adds to the summary which profiles violate a guarantee, and which keep all of them.
-pub(crate) fn guarantees(results: &mut FamilyResults) {
+pub(crate) fn guarantees(results: &mut ModelCheckResults) {
     let violating = match &profiles_with(results, Verdict::Violated)[..] {
         [] => None,
         [profile] => {
@@ -257,7 +257,7 @@ pub(crate) fn guarantees(results: &mut FamilyResults) {
 }
 
 /// Sets the summary, and states the bounds that all searches have in common.
-pub(crate) fn set_summary(results: &mut FamilyResults, summary: Vec<String>) {
+pub(crate) fn set_summary(results: &mut ModelCheckResults, summary: Vec<String>) {
     // The general verdict is needed under a selection, or if the check has no sentence of its own.
     if !results.survey || summary.is_empty() {
         guarantees(results);
@@ -274,7 +274,7 @@ pub(crate) fn set_summary(results: &mut FamilyResults, summary: Vec<String>) {
 }
 
 /// States the bounds that all searches have in common.
-pub(crate) fn set_common_limits(results: &mut FamilyResults) {
+pub(crate) fn set_common_limits(results: &mut ModelCheckResults) {
     let bounds = results
         .reports
         .iter()

@@ -19,7 +19,7 @@ use super::model::{Action, ClusterModel};
 use super::nodes::REPLICA;
 use super::step::{ClusterStep, follower_of, number};
 use super::story::{self, broker};
-use super::world::{Guarantee, Moment, State, ViolationSignal, bit_of_node_check};
+use super::world::{Guarantee, Moment, State, ViolationTest, bit_of_node_check};
 use crate::text::capitalize;
 
 /// A livelock has no last step, so a story has only this many steps of a failed recovery.
@@ -56,8 +56,8 @@ impl Describe for ClusterModel {
     fn evaluate(&self, state: &State) -> PropertyResults {
         PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
             let premise = (guarantee.premise)(&self.bounds, state);
-            let is_violated = match guarantee.violation {
-                ViolationSignal::Stuck => premise && self.failed_recovery(state, None).is_some(),
+            let is_violated = match guarantee.violation_test {
+                ViolationTest::Stuck => premise && self.failed_recovery(state, None).is_some(),
                 _ => state.violates(bit),
             };
             StateEvaluation {
@@ -74,8 +74,8 @@ impl Describe for ClusterModel {
     /// Returns false for a guarantee that stands for checks within the nodes, if no node has run such a check.
     fn was_checked(&self, guarantee: usize, checks: u64) -> bool {
         let checked = PropertySet::from_bits(checks);
-        match self.guarantees[guarantee].violation {
-            ViolationSignal::Reported(_) | ViolationSignal::OtherReported => checked
+        match self.guarantees[guarantee].violation_test {
+            ViolationTest::Reported(_) | ViolationTest::OtherReported => checked
                 .iter()
                 .any(|property| bit_of_node_check(&self.guarantees, property) == 1 << guarantee),
             _ => true,
@@ -183,8 +183,8 @@ impl Describe for ClusterModel {
             return Vec::new();
         };
 
-        let mut sentences = match self.guarantees[property].violation {
-            ViolationSignal::Stuck => self.recovery_sentences(&last.state),
+        let mut sentences = match self.guarantees[property].violation_test {
+            ViolationTest::Stuck => self.recovery_sentences(&last.state),
             _ => self.violation_sentences(property, &before.state, action),
         };
 
@@ -359,7 +359,7 @@ fn problem_of(record: &LedgerRecord, guarantee: Guarantee, state: &State) -> Opt
         ));
     }
 
-    if let ViolationSignal::Loss(covers) = guarantee.violation
+    if let ViolationTest::Loss(covers) = guarantee.violation_test
         && covers(record)
         && view.is_lost(record.id)
     {

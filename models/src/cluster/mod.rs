@@ -36,7 +36,7 @@ use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
 use crate::check::{
-    FamilyResults, Glossary, ModelFamily, Models, ProfileNoun, StateSpace, summary,
+    Glossary, ModelCheckResults, ModelFamily, Models, ProfileNoun, StateSpace, summary,
 };
 use crate::error::CheckError;
 use crate::parameter::{ModelParameter, ParameterValues};
@@ -234,7 +234,7 @@ fn state_space(
 }
 
 /// Writes the summary, the definitions of its terms, and the list of what the model leaves out.
-fn summarize(results: &mut FamilyResults) {
+fn summarize(results: &mut ModelCheckResults) {
     if results.survey {
         summarize_survey(results);
     } else {
@@ -252,7 +252,7 @@ fn summarize(results: &mut FamilyResults) {
 }
 
 /// Summarizes the built-in searches. In their cells, `profile` is the name of the search.
-fn summarize_survey(results: &mut FamilyResults) {
+fn summarize_survey(results: &mut ModelCheckResults) {
     results.summary = survey_totals(results);
     let has_stopped_at_bug = results
         .reports
@@ -277,7 +277,7 @@ fn summarize_survey(results: &mut FamilyResults) {
 }
 
 /// Says how many searches find their bug, and how many of the searches with fixes pass.
-fn survey_totals(results: &FamilyResults) -> Vec<String> {
+fn survey_totals(results: &ModelCheckResults) -> Vec<String> {
     let searches = results.matrix.iter().map(|cell| &*cell.profile).unique();
     let (bugs, controls): (Vec<_>, Vec<_>) =
         searches.partition(|search| !search.ends_with("-fixed"));

@@ -26,7 +26,7 @@ use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{ClusterStep, Lane, RequestChannel, brokers_of};
 use super::world::{
-    Guarantee, InFlightMessage, Moment, State, StepDetail, StepInProgress, ViolationSignal,
+    Guarantee, InFlightMessage, Moment, State, StepDetail, StepInProgress, ViolationTest,
 };
 use crate::error::CheckError;
 
@@ -66,7 +66,7 @@ pub(crate) struct ClusterModel {
     pub bounds: Bounds,
     pub handlers: Handlers,
     pub guarantees: Vec<Guarantee>,
-    /// A bit for each guarantee with a [`ViolationSignal::Moment`]. They are checked after every handler.
+    /// A bit for each guarantee with a [`ViolationTest::Moment`]. They are checked after every handler.
     pub momentary_bits: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
@@ -81,7 +81,7 @@ impl ClusterModel {
     pub(super) fn checking(guarantees: Vec<Guarantee>, bounds: Bounds) -> Self {
         let momentary = guarantees
             .iter()
-            .positions(|guarantee| matches!(guarantee.violation, ViolationSignal::Moment(_)));
+            .positions(|guarantee| matches!(guarantee.violation_test, ViolationTest::Moment(_)));
         ClusterModel {
             momentary_bits: momentary.map(|bit| 1 << bit).sum(),
             handlers: Handlers::new(&bounds),

@@ -63,12 +63,12 @@ pub(crate) struct Guarantee {
     pub applies: bool,
     /// Whether a state tests the guarantee.
     pub premise: fn(&Bounds, &State) -> bool,
-    pub violation: ViolationSignal,
+    pub violation_test: ViolationTest,
 }
 
 /// The way in which the search detects that a guarantee is violated.
 #[derive(Clone, Copy)]
-pub(crate) enum ViolationSignal {
+pub(crate) enum ViolationTest {
     /// This condition is true after some handler.
     Moment(fn(&State, &PartitionView<'_>) -> bool),
     /// A committed record that matches this filter is lost after some handler.
@@ -84,7 +84,7 @@ pub(crate) enum ViolationSignal {
 impl State {
     /// Notes the records that are committed now, and the guarantees that this moment violates.
     ///
-    /// `momentary_bits` has a bit for each [`ViolationSignal::Moment`]. The others only matter after a loss.
+    /// `momentary_bits` has a bit for each [`ViolationTest::Moment`]. The others only matter after a loss.
     pub(crate) fn check(&mut self, guarantees: &[Guarantee], momentary_bits: u32) {
         let view = self.nodes.view();
         self.ledger.note_commits(&view);
@@ -102,9 +102,9 @@ impl State {
         };
 
         for bit in indexes(selected) {
-            let is_violated = match guarantees[bit].violation {
-                ViolationSignal::Moment(condition) => condition(self, &view),
-                ViolationSignal::Loss(covers) => lost.clone().any(covers),
+            let is_violated = match guarantees[bit].violation_test {
+                ViolationTest::Moment(condition) => condition(self, &view),
+                ViolationTest::Loss(covers) => lost.clone().any(covers),
                 _ => continue,
             };
             self.violated |= u32::from(is_violated) << bit;
@@ -188,7 +188,7 @@ pub(crate) enum StepDetail<'a> {
 pub(crate) struct StepInProgress<'a> {
     pub handlers: &'a Handlers,
     pub guarantees: &'a [Guarantee],
-    /// A bit for each guarantee with a [`ViolationSignal::Moment`].
+    /// A bit for each guarantee with a [`ViolationTest::Moment`].
     pub momentary_bits: u32,
     /// The kinds of message that may be delayed.
     pub late: &'a [LaneKind],
@@ -396,10 +396,12 @@ impl StepInProgress<'_> {
 
 /// Returns the bit of the guarantee that stands for a node's check of a property.
 pub(super) fn bit_of_node_check(all: &[Guarantee], property: Property) -> u32 {
-    let index = all.iter().position(|guarantee| match guarantee.violation {
-        ViolationSignal::Reported(named) => named == property,
-        ViolationSignal::OtherReported => true,
-        _ => false,
-    });
+    let index = all
+        .iter()
+        .position(|guarantee| match guarantee.violation_test {
+            ViolationTest::Reported(named) => named == property,
+            ViolationTest::OtherReported => true,
+            _ => false,
+        });
     1 << index.expect("every model has node-checks")
 }

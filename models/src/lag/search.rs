@@ -6,13 +6,13 @@ use itertools::Itertools;
 use super::selection::Selection;
 use super::{LagModel, coverage};
 use crate::check::summary::sentences;
-use crate::check::{FamilyResults, SearchRunner, table};
+use crate::check::{ModelCheckResults, SearchRunner, table};
 use crate::error::CheckError;
 
 /// Searches each formula under each condition. Fails if an argument is invalid.
 pub(crate) fn search_all<M: LagModel>(
     search: &mut SearchRunner<'_>,
-    results: &mut FamilyResults,
+    results: &mut ModelCheckResults,
 ) -> Result<(), CheckError> {
     let request = search.request;
     let selection = Selection::<M>::new(&request.values)?;
@@ -33,7 +33,7 @@ pub(crate) fn search_all<M: LagModel>(
 fn add_untested_parts<M: LagModel>(
     selection: &Selection<M>,
     search: &SearchRunner<'_>,
-    results: &mut FamilyResults,
+    results: &mut ModelCheckResults,
 ) {
     let budget = search.remaining_budget();
     for formula in &selection.formulas {

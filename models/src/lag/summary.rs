@@ -15,7 +15,7 @@ use itertools::Itertools;
 use super::LagModel;
 use super::rises::{MONOTONE, RISE_IS_REAL};
 use crate::check::summary::{NO_FAULTS, set_common_limits, set_summary};
-use crate::check::{FamilyResults, ProfileNoun, PropertyResult};
+use crate::check::{ModelCell, ModelCheckResults, ProfileNoun};
 use crate::text::listed;
 
 /// Describes a lag that is not monotone.
@@ -28,7 +28,7 @@ struct Search<'a> {
     /// The condition as a phrase, such as "after a restart".
     when: &'a str,
     /// The result for each property.
-    cells: &'a [PropertyResult],
+    cells: &'a [ModelCell],
 }
 
 impl<'a> Search<'a> {
@@ -42,7 +42,7 @@ impl<'a> Search<'a> {
         self.has(property.name(), Verdict::Violated)
     }
 
-    fn guarantees(self) -> impl Iterator<Item = &'a PropertyResult> {
+    fn guarantees(self) -> impl Iterator<Item = &'a ModelCell> {
         self.cells
             .iter()
             .filter(|cell| cell.kind == PropertyKind::Guarantee)
@@ -61,9 +61,9 @@ impl<'a> Search<'a> {
 }
 
 /// Returns the searches of one profile. The cells of a search are neighbours in the matrix.
-fn searches<'a>(results: &'a FamilyResults, profile: &str) -> Vec<Search<'a>> {
+fn searches<'a>(results: &'a ModelCheckResults, profile: &str) -> Vec<Search<'a>> {
     let chunks = results.matrix.chunk_by(|a, b| a.report == b.report);
-    let search = |cells: &'a [PropertyResult]| Search {
+    let search = |cells: &'a [ModelCell]| Search {
         profile: &cells[0].profile,
         when: &cells[0].when,
         cells,
@@ -149,9 +149,9 @@ fn flaws(search: Search<'_>) -> Option<String> {
 
 /// Lists the guarantees that a profile violates in the cells that match. `None` if there are none.
 fn violated_guarantees(
-    results: &FamilyResults,
+    results: &ModelCheckResults,
     profile: &str,
-    matches: &dyn Fn(&PropertyResult) -> bool,
+    matches: &dyn Fn(&ModelCell) -> bool,
 ) -> Option<String> {
     let properties = searches(results, profile)
         .into_iter()
@@ -164,13 +164,13 @@ fn violated_guarantees(
 }
 
 /// Says why each selected formula fails or passes. The failures come first.
-fn verdicts(results: &FamilyResults) -> Vec<String> {
+fn verdicts(results: &ModelCheckResults) -> Vec<String> {
     let mut failures = Vec::new();
     let mut passes = Vec::new();
 
     for name in results.matrix.iter().map(|cell| &*cell.profile).unique() {
         let violated =
-            |matches: &dyn Fn(&PropertyResult) -> bool| violated_guarantees(results, name, matches);
+            |matches: &dyn Fn(&ModelCell) -> bool| violated_guarantees(results, name, matches);
 
         if let Some(required) = violated(&|cell| results.gate.requires(&cell.property)) {
             failures.push(format!("{name} violates {required}, which you require."));
@@ -232,7 +232,7 @@ fn recommendation<M: LagModel>(searches: &[Search<'_>], flawed: &[&str]) -> Vec<
 }
 
 /// Returns the sentences about the formulas: a recommendation if the results support one, or else their behaviour.
-fn answer<M: LagModel>(results: &FamilyResults) -> Vec<String> {
+fn answer<M: LagModel>(results: &ModelCheckResults) -> Vec<String> {
     let recommended = M::name_of(M::RECOMMENDED);
     let of_recommended = searches(results, recommended);
     let mut profiles = results
@@ -280,8 +280,8 @@ fn answer<M: LagModel>(results: &FamilyResults) -> Vec<String> {
 /// Says under which conditions a limit differs from that of the search without faults. `None` if there are none.
 ///
 /// `word` finds the limit among the parts of a bound, as `record` finds `2 records`.
-fn different_sizes(results: &FamilyResults, word: &str) -> Option<String> {
-    let size_of = |cell: &PropertyResult| {
+fn different_sizes(results: &ModelCheckResults, word: &str) -> Option<String> {
+    let size_of = |cell: &ModelCell| {
         results
             .report(cell)
             .bound
@@ -308,7 +308,7 @@ fn different_sizes(results: &FamilyResults, word: &str) -> Option<String> {
 }
 
 /// Sets the summary, and defines the terms and conditions that the results use.
-pub(crate) fn summarize<M: LagModel>(results: &mut FamilyResults) {
+pub(crate) fn summarize<M: LagModel>(results: &mut ModelCheckResults) {
     let answer = answer::<M>(results);
     if results.survey {
         set_summary(results, answer);

@@ -10,11 +10,11 @@ use itertools::Itertools;
 
 use super::profile::CONDITIONS;
 use crate::check::summary::set_summary;
-use crate::check::{FamilyResults, PropertyResult};
+use crate::check::{ModelCell, ModelCheckResults};
 use crate::text::listed;
 
 /// Sets the summary, and defines the terms and conditions that the results use.
-pub(super) fn summarize(results: &mut FamilyResults) {
+pub(super) fn summarize(results: &mut ModelCheckResults) {
     let summary = sentences(results);
 
     let conditions = CONDITIONS
@@ -48,7 +48,7 @@ pub(super) fn summarize(results: &mut FamilyResults) {
 }
 
 /// Returns the sentences that the verdicts support, the most important first.
-fn sentences(results: &FamilyResults) -> Vec<String> {
+fn sentences(results: &ModelCheckResults) -> Vec<String> {
     let within_limits = CreateTimeWithinLimits.name();
     let monotonic = LogAppendTimeHolds.name();
     let mut sentences = Vec::new();
@@ -97,19 +97,19 @@ fn sentences(results: &FamilyResults) -> Vec<String> {
 }
 
 /// Whether each property was checked under a policy, and holds in all of those searches.
-fn all_hold(results: &FamilyResults, policy: TimestampType, properties: &[Property]) -> bool {
+fn all_hold(results: &ModelCheckResults, policy: TimestampType, properties: &[Property]) -> bool {
     properties.iter().all(|property| {
         let found = verdicts(results, policy, property.name());
         !found.is_empty() && found.iter().all(|&verdict| verdict == Verdict::Holds)
     })
 }
 
-fn is_under(cell: &PropertyResult, condition: &str) -> bool {
+fn is_under(cell: &ModelCell, condition: &str) -> bool {
     cell.condition.as_deref() == Some(condition)
 }
 
 /// Returns the verdicts on a property under one policy.
-fn verdicts(results: &FamilyResults, policy: TimestampType, property: &str) -> Vec<Verdict> {
+fn verdicts(results: &ModelCheckResults, policy: TimestampType, property: &str) -> Vec<Verdict> {
     let conditions = CONDITIONS
         .iter()
         .filter(|condition| condition.faults.timestamp_type() == policy);
@@ -125,7 +125,7 @@ fn verdicts(results: &FamilyResults, policy: TimestampType, property: &str) -> V
 }
 
 /// Returns the results of one property.
-fn cells<'a>(results: &'a FamilyResults, property: &str) -> Vec<&'a PropertyResult> {
+fn cells<'a>(results: &'a ModelCheckResults, property: &str) -> Vec<&'a ModelCell> {
     results
         .matrix
         .iter()
@@ -134,7 +134,7 @@ fn cells<'a>(results: &'a FamilyResults, property: &str) -> Vec<&'a PropertyResu
 }
 
 /// Returns the names of the profiles that were checked.
-fn profiles(results: &FamilyResults) -> Vec<&str> {
+fn profiles(results: &ModelCheckResults) -> Vec<&str> {
     results
         .matrix
         .iter()
@@ -144,7 +144,7 @@ fn profiles(results: &FamilyResults) -> Vec<&str> {
 }
 
 /// Lists the conditions under which a property holds for every profile. `None` if there are none.
-fn holds_when(results: &FamilyResults, property: &str) -> Option<String> {
+fn holds_when(results: &ModelCheckResults, property: &str) -> Option<String> {
     let cells = cells(results, property);
     let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
     conditions.retain(|when| {
@@ -156,12 +156,12 @@ fn holds_when(results: &FamilyResults, property: &str) -> Option<String> {
 }
 
 /// Lists the conditions under which a property is violated, and names the profiles unless all are affected.
-fn violated_when(results: &FamilyResults, property: &str) -> Option<String> {
+fn violated_when(results: &ModelCheckResults, property: &str) -> Option<String> {
     let mut cells = cells(results, property);
     cells.retain(|cell| cell.verdict == Verdict::Violated);
 
     // The cells of one condition are neighbours (see `StateSpace::matrix`), and there is one for each profile.
-    let phrase = |cells: &[&PropertyResult]| {
+    let phrase = |cells: &[&ModelCell]| {
         if cells.len() == profiles(results).len() {
             return cells[0].when.to_owned();
         }

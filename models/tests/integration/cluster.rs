@@ -1,7 +1,7 @@
 //! `check cluster` finds each known defect, and nothing with its fix.
 
 use isrlab_checker::{StopReason, Verdict};
-use isrlab_models::check::{ExpectedMatch, FamilyResults, PropertyResult, table};
+use isrlab_models::check::{ModelCell, ModelCheckResults, SnapshotComparison, table};
 use isrlab_protocol::Profile;
 
 use crate::command::results;
@@ -23,7 +23,7 @@ const SMALL: [(&str, &str); 13] = [
     ("no-min-isr-guard", "read-consistent"),
 ];
 
-fn violated(results: &FamilyResults) -> Vec<String> {
+fn violated(results: &ModelCheckResults) -> Vec<String> {
     let cells = results
         .matrix
         .iter()
@@ -40,7 +40,7 @@ fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
             found
                 .matrix
                 .iter()
-                .all(|cell| cell.comparison == ExpectedMatch::AsExpected),
+                .all(|cell| cell.comparison == SnapshotComparison::AsExpected),
             "{rule}"
         );
         let trace = found
@@ -73,7 +73,7 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
         assert!(
             cells
                 .iter()
-                .all(|cell| cell.comparison == ExpectedMatch::AsExpected),
+                .all(|cell| cell.comparison == SnapshotComparison::AsExpected),
             "{rule}"
         );
         // The table says which properties a search does not test.
@@ -95,9 +95,10 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
 fn only_a_default_search_stops_at_its_known_bug() {
     // The limit keeps the other searches short.
     let search = |options| results(&format!("cluster --max-states 60 {options}"));
-    let says_so = |results: &FamilyResults| results.summary.concat().contains("are not decided");
+    let says_so =
+        |results: &ModelCheckResults| results.summary.concat().contains("are not decided");
     let mut survey = search("");
-    let is_found = |cell: &&PropertyResult| survey.report(cell).stopped == Some(StopReason::Found);
+    let is_found = |cell: &&ModelCell| survey.report(cell).stopped == Some(StopReason::Found);
     for cell in survey.matrix.iter().filter(is_found) {
         assert!(cell.verdict >= Verdict::Inconclusive && !cell.fails);
     }

@@ -1,11 +1,11 @@
 //! Runs a check in this process, from the arguments of `isrlab check`.
 
 use isrlab_models::CHECKS;
-use isrlab_models::check::{CheckRequest, FamilyResults};
+use isrlab_models::check::{CheckRequest, ModelCheckResults};
 use isrlab_models::parameter::{ParameterKind, ParameterValues};
 
 /// Runs a check. `line` is its name, then its parameters and some options of the search.
-pub(crate) fn results(line: &str) -> FamilyResults {
+pub(crate) fn results(line: &str) -> ModelCheckResults {
     let mut words = line.split_whitespace();
     let name = words.next().expect("the name of a check");
     let check = CHECKS

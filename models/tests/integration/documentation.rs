@@ -3,7 +3,7 @@
 //! - `<!-- check replication: table -->`
 //! - `<!-- check replication --profile kip-101: strong-isr -->`, the counterexample to a property
 
-use isrlab_models::check::FamilyResults;
+use isrlab_models::check::ModelCheckResults;
 use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
@@ -58,7 +58,7 @@ fn printed(line: &str, block_kind: &str) -> String {
 }
 
 /// Returns the results at one bound, with a row for each property and a column for each profile.
-fn table(results: &FamilyResults) -> String {
+fn table(results: &ModelCheckResults) -> String {
     let cells = || results.matrix.iter();
     let properties = cells()
         .map(|cell| cell.property.as_str())

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_checker::{Limits, Verdict, check};
-use isrlab_models::check::{ExpectedMatch, ExpectedResult, compare, table};
+use isrlab_models::check::{ExpectedResult, SnapshotComparison, compare, table};
 use isrlab_models::replication::{CommitTracking, Constants, Replication, ReplicationProfile};
 
 use crate::command::results;
@@ -56,9 +56,9 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
             let is_added =
                 line.contains("--condition") && cell.condition.as_deref() == Some("no-fault");
             match &cell.comparison {
-                ExpectedMatch::AsExpected if is_added => {}
-                ExpectedMatch::AsExpected => compared += 1,
-                ExpectedMatch::NotInTable => {}
+                SnapshotComparison::AsExpected if is_added => {}
+                SnapshotComparison::AsExpected => compared += 1,
+                SnapshotComparison::NotInTable => {}
                 other => panic!("{} {}: {other}", cell.model, cell.property),
             }
         }
@@ -99,7 +99,7 @@ fn large_models_give_the_expected_results() {
         report
             .properties
             .iter()
-            .all(|property| compare(&table, &report, property) == ExpectedMatch::AsExpected)
+            .all(|property| compare(&table, &report, property) == SnapshotComparison::AsExpected)
     );
 }
 
@@ -183,14 +183,14 @@ fn any_changed_result_is_a_change() {
     ];
     assert_eq!(
         compare(std::slice::from_ref(&row), report, property),
-        ExpectedMatch::AsExpected
+        SnapshotComparison::AsExpected
     );
     for change in changes {
         let mut row = row.clone();
         change(&mut row);
         assert!(matches!(
             compare(&[row], report, property),
-            ExpectedMatch::Changed(_)
+            SnapshotComparison::Changed(_)
         ));
     }
     let other = ExpectedResult {
@@ -199,7 +199,7 @@ fn any_changed_result_is_a_change() {
     };
     assert_eq!(
         compare(&[other], report, property),
-        ExpectedMatch::NotInTable
+        SnapshotComparison::NotInTable
     );
 }
 
@@ -211,6 +211,6 @@ fn an_unfinished_search_is_never_as_expected() {
         results
             .matrix
             .iter()
-            .all(|cell| cell.comparison == ExpectedMatch::Unfinished)
+            .all(|cell| cell.comparison == SnapshotComparison::Unfinished)
     );
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::check::{PropertyResult, table};
+use isrlab_models::check::{ModelCell, table};
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
 use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareProfile};
 use stateright::{Checker, Model, StateRecorder};
@@ -120,8 +120,7 @@ fn a_combined_condition_takes_both_kinds_of_fault() {
         ),
     ] {
         let results = results(&format!("{check} --records 1"));
-        let has_both_faults =
-            |cell: &&PropertyResult| cell.condition.as_deref() != Some("no-fault");
+        let has_both_faults = |cell: &&ModelCell| cell.condition.as_deref() != Some("no-fault");
         let cells: Vec<_> = results.matrix.iter().filter(has_both_faults).collect();
         assert!(!cells.is_empty(), "{check}");
 

@@ -5,7 +5,7 @@
 //! *exact bound* is a value that the search computed for a property.
 
 use isrlab_checker::{PropertyKind, Report};
-use isrlab_models::check::{FamilyResults, Glossary, PropertyResult, Sentence};
+use isrlab_models::check::{Glossary, ModelCell, ModelCheckResults, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{CheckTotal, Outcome, VERSION};
 use itertools::{Itertools, chain};
@@ -52,33 +52,34 @@ pub struct CheckView {
     pub fuzz_command: Option<String>,
 }
 
-/// Builds the document of `isrlab check`. `checks` include those of [`FamilyResults::checks`].
-pub fn document(check: &FamilyResults, checks: &[CheckTotal], view: &CheckView) -> Document {
+/// Builds the document of `isrlab check`. `checks` include those of [`ModelCheckResults::checks`].
+pub fn document(results: &ModelCheckResults, checks: &[CheckTotal], view: &CheckView) -> Document {
     let outcome = Outcome::of(checks);
-    let (summary, later_lines) = summary(check, outcome);
+    let (summary, later_lines) = summary(results, outcome);
     let later_lines = later_lines.into_iter().map(Block::note);
     let has_passed = !outcome.fails_command();
     let trial_command = view.trial_command.as_ref().filter(|_| has_passed);
     let fuzz_command = view.fuzz_command.as_ref().filter(|_| has_passed);
 
     let mut sections = vec![
-        Section::new("properties", "Properties", overview(check, view)).without_title_in_text(),
+        Section::new("properties", "Properties", overview(results, view)).without_title_in_text(),
         Section::new("remarks", "Further results", later_lines).without_title_in_text(),
-        Section::new("definitions", "Definitions", definitions(check))
+        Section::new("definitions", "Definitions", definitions(results))
             .without_title_in_text()
             .verbose(),
-        Section::new("extent", "What was searched", extent(check, outcome)).without_title_in_text(),
+        Section::new("extent", "What was searched", extent(results, outcome))
+            .without_title_in_text(),
         Section::new(
             "counterexamples",
             "Counterexamples",
-            counterexample_diagrams(check, view),
+            counterexample_diagrams(results, view),
         ),
-        Section::new("results", "Single results", [result_table(check, view)]),
-        Section::new("searched", "Searches", searches(check, view)),
+        Section::new("results", "Single results", [result_table(results, view)]),
+        Section::new("searched", "Searches", searches(results, view)),
     ];
 
-    let stories = counterexample_texts(check, view);
-    let mut next = counterexample_steps(check, view);
+    let stories = counterexample_texts(results, view);
+    let mut next = counterexample_steps(results, view);
     next.extend(trial_command.map(|command| Block::next("try the rule in timed runs", command)));
     next.extend(fuzz_command.map(|command| Block::next("test it with random faults", command)));
     if stories.is_empty() && !view.verbose {
@@ -94,16 +95,16 @@ pub fn document(check: &FamilyResults, checks: &[CheckTotal], view: &CheckView) 
         sections.push(Section::terminal_only(next));
     }
 
-    let mut data = json!(check);
+    let mut data = json!(results);
     data["trial_command"] = json!(trial_command);
     data["fuzz_command"] = json!(fuzz_command);
     data["counterexample_command"] = json!(view.counterexample_command);
     Document {
         kind: "check",
-        name: format!("check {}", check.check),
-        scope: check.about.to_owned(),
+        name: format!("check {}", results.check),
+        scope: results.about.to_owned(),
         summary,
-        verdict: Some(verdict(check, checks)),
+        verdict: Some(verdict(results, checks)),
         sections: non_empty(sections),
         data,
         ..Document::default()
@@ -111,10 +112,10 @@ pub fn document(check: &FamilyResults, checks: &[CheckTotal], view: &CheckView) 
 }
 
 /// Suggests a counterexample unless one was requested, and then the browser.
-fn counterexample_steps(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
+fn counterexample_steps(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
     let shows_counterexample = !view.properties.is_empty()
         || view.counterexamples.is_some()
-        || (view.shows_first && check.fails());
+        || (view.shows_first && results.fails());
 
     let mut steps = Vec::new();
     if !shows_counterexample && let Some(command) = &view.counterexample_command {
@@ -151,26 +152,21 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 }
 
 /// Returns `results.csv`, with one row for each property of each model.
-pub fn results_csv(check: &FamilyResults) -> Vec<u8> {
+pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states\r\n";
     let mut writer = crate::table::format::writer(Vec::from(header));
 
-    for result in &check.matrix {
-        let report = check.report(result);
-        let property = check.property(result);
+    for cell in &results.matrix {
+        let report = results.report(cell);
+        let property = results.property(cell);
         // No step leads to the initial state.
-        let steps = result.counterexample_states.map(|states| states - 1);
+        let steps = cell.counterexample_states.map(|states| states - 1);
         // The writer flattens nested tuples into one row.
         let row = (
-            (
-                check.check,
-                &result.profile,
-                &result.condition,
-                &result.model,
-            ),
-            (&result.property, result.kind, result.verdict, result.fails),
-            (&result.value, result.unit, steps),
+            (results.check, &cell.profile, &cell.condition, &cell.model),
+            (&cell.property, cell.kind, cell.verdict, cell.fails),
+            (&cell.value, cell.unit, steps),
             (!property.is_checked_in_actions).then_some(property.premise_states),
             report.distinct_states,
         );
@@ -182,12 +178,12 @@ pub fn results_csv(check: &FamilyResults) -> Vec<u8> {
 }
 
 /// Describes a result in a few words, such as `violated after 7 steps`.
-fn describe(result: &PropertyResult) -> String {
-    let verdict = result.verdict.name();
-    match (result.value.as_deref(), result.counterexample_states) {
-        _ if result.is_unconfirmed => "possibly violated".to_owned(),
+fn describe(cell: &ModelCell) -> String {
+    let verdict = cell.verdict.name();
+    match (cell.value.as_deref(), cell.counterexample_states) {
+        _ if cell.is_unconfirmed => "possibly violated".to_owned(),
         (Some("unbounded"), _) => format!("{verdict}: no limit"),
-        (Some(value), _) => format!("{verdict}: {value} {}", result.unit.unwrap_or_default()),
+        (Some(value), _) => format!("{verdict}: {value} {}", cell.unit.unwrap_or_default()),
         (None, Some(states)) => format!("violated after {} steps", states - 1),
         (None, None) => verdict.replace('-', " "),
     }
@@ -203,7 +199,7 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
 }
 
 /// Returns the verdict. It counts the properties that failed, or else those with a warning.
-fn verdict(check: &FamilyResults, checks: &[CheckTotal]) -> Headline {
+fn verdict(results: &ModelCheckResults, checks: &[CheckTotal]) -> Headline {
     let outcome = Outcome::of(checks);
     let count = |is_wanted: fn(Outcome) -> bool| {
         let wanted = checks.iter().filter(|total| is_wanted(total.outcome));
@@ -211,9 +207,9 @@ fn verdict(check: &FamilyResults, checks: &[CheckTotal]) -> Headline {
     };
 
     // Only a survey can pass with a guarantee's ✗.
-    let has_known_violations = check.matrix.iter().any(|result| {
-        let is_judged = check.judged.contains(&result.property);
-        is_judged && result.kind == PropertyKind::Guarantee && mark(check, result) == Mark::Failed
+    let has_known_violations = results.matrix.iter().any(|cell| {
+        let is_judged = results.judged.contains(&cell.property);
+        is_judged && cell.kind == PropertyKind::Guarantee && mark(results, cell) == Mark::Failed
     });
     let mut verdict = Headline::new(outcome, "");
     if outcome.is_failure() {
@@ -221,12 +217,12 @@ fn verdict(check: &FamilyResults, checks: &[CheckTotal]) -> Headline {
             outcome,
             plural(count(Outcome::is_failure), "property", "properties"),
         );
-    } else if outcome.is_pass() && check.survey && has_known_violations {
+    } else if outcome.is_pass() && results.survey && has_known_violations {
         verdict.reason = "the violations in the table are known".to_owned();
         verdict
             .remarks
             .push("With --profile, a guarantee's ✗ fails.".to_owned());
-    } else if outcome == Outcome::Incomplete && check.reached_limit().is_some() {
+    } else if outcome == Outcome::Incomplete && results.reached_limit().is_some() {
         verdict.reason = "a search was stopped".to_owned();
     } else {
         verdict.warnings = count(|outcome| outcome == Outcome::Tolerated);
@@ -241,7 +237,7 @@ fn verdict(check: &FamilyResults, checks: &[CheckTotal]) -> Headline {
             .push(format!("{undecided} undecided, which --strict rejects."));
     }
 
-    let unjudged = check.unjudged().len();
+    let unjudged = results.unjudged().len();
     if unjudged > 0 {
         let others = plural(unjudged, "other guarantee was", "other guarantees were");
         verdict.remarks.push(format!("{others} not judged."));
@@ -251,20 +247,20 @@ fn verdict(check: &FamilyResults, checks: &[CheckTotal]) -> Headline {
 
 /// Returns the sentences above the table, and those that do not fit there.
 /// They are the changed results, the check's own summary and the caveats.
-fn summary(check: &FamilyResults, outcome: Outcome) -> (Vec<String>, Vec<String>) {
-    let mut lines = changed_results(check);
-    lines.extend(check.summary.iter().cloned());
+fn summary(results: &ModelCheckResults, outcome: Outcome) -> (Vec<String>, Vec<String>) {
+    let mut lines = changed_results(results);
+    lines.extend(results.summary.iter().cloned());
 
     // The first sentence of an incomplete check must say what is missing.
     // Other checks keep their first sentence, but a stopped search must follow it, so that it stays above the table.
     let position = if outcome == Outcome::Incomplete {
         0
-    } else if check.reached_limit().is_some() {
+    } else if results.reached_limit().is_some() {
         lines.len().min(1)
     } else {
         lines.len()
     };
-    lines.splice(position..position, caveats(check));
+    lines.splice(position..position, caveats(results));
 
     if lines.is_empty() {
         lines.push("No guarantee had to hold.".to_owned());
@@ -282,18 +278,13 @@ fn summary(check: &FamilyResults, outcome: Outcome) -> (Vec<String>, Vec<String>
 
 /// Counts and lists the results that differ from `models/expected`.
 /// Only a *survey* reports them, which is a check without a selected profile or bound.
-fn changed_results(check: &FamilyResults) -> Vec<String> {
-    let changed = check
+fn changed_results(results: &ModelCheckResults) -> Vec<String> {
+    let changed = results
         .matrix
         .iter()
-        .filter(|result| check.survey && result.comparison.is_changed())
-        .filter(|result| check.judged.contains(&result.property))
-        .map(|result| {
-            format!(
-                "{}, {}: {}",
-                result.model, result.property, result.comparison
-            )
-        })
+        .filter(|cell| results.survey && cell.comparison.is_changed())
+        .filter(|cell| results.judged.contains(&cell.property))
+        .map(|cell| format!("{}, {}: {}", cell.model, cell.property, cell.comparison))
         .collect_vec();
     if changed.is_empty() {
         return Vec::new();
@@ -302,20 +293,20 @@ fn changed_results(check: &FamilyResults) -> Vec<String> {
     let total = format!(
         "{} of {} results are not as documented.",
         changed.len(),
-        check.matrix.len()
+        results.matrix.len()
     );
     chain!([total], shortened(changed)).collect()
 }
 
 /// Returns sentences about a stopped search, and about everything that was not tested.
-fn caveats(check: &FamilyResults) -> Vec<String> {
+fn caveats(results: &ModelCheckResults) -> Vec<String> {
     let mut sentences = Vec::new();
-    let reached_limit = check.reached_limit();
+    let reached_limit = results.reached_limit();
     if let Some(reason) = &reached_limit {
         sentences.push(format!("A search was stopped ({}).", reason.name()));
     }
 
-    let requirements = check.untested_requirements();
+    let requirements = results.untested_requirements();
     let by_clause = grouped(
         requirements
             .iter()
@@ -329,16 +320,16 @@ fn caveats(check: &FamilyResults) -> Vec<String> {
         ));
     }
 
-    if !check.untested.is_empty() && reached_limit.is_none() {
-        sentences.push(format!("Never tested: {}.", check.untested.join(", ")));
+    if !results.untested.is_empty() && reached_limit.is_none() {
+        sentences.push(format!("Never tested: {}.", results.untested.join(", ")));
     }
     sentences
 }
 
 /// Defines the terms, and lists each glossary under its title.
-fn definitions(check: &FamilyResults) -> Vec<Block> {
-    let terms = check.terms.iter().map(Block::note);
-    chain!(terms, check.glossaries.iter().map(glossary_block)).collect()
+fn definitions(results: &ModelCheckResults) -> Vec<Block> {
+    let terms = results.terms.iter().map(Block::note);
+    chain!(terms, results.glossaries.iter().map(glossary_block)).collect()
 }
 
 /// Lays out a glossary in two columns: the names and their meanings.
@@ -368,57 +359,57 @@ fn glossary_block(glossary: &Glossary) -> Block {
 }
 
 /// Whether the terminal's table has a property without `--verbose`.
-fn is_shown(sentence: &Sentence, check: &FamilyResults, view: &CheckView) -> bool {
+fn is_shown(sentence: &Sentence, results: &ModelCheckResults, view: &CheckView) -> bool {
     let name = &sentence.property;
     if !view.properties.is_empty() {
-        return view.properties.contains(name) || check.gate.requires(name);
+        return view.properties.contains(name) || results.gate.requires(name);
     }
 
     // A survey has known violations. Under a selection, the user must also see one that --allow has accepted.
-    let is_unexcused = |result: &PropertyResult| {
-        result.kind != PropertyKind::Probe
-            && result.verdict == isrlab_checker::Verdict::Violated
-            && result.excuse.is_none()
+    let is_unexcused = |cell: &ModelCell| {
+        cell.kind != PropertyKind::Probe
+            && cell.verdict == isrlab_checker::Verdict::Violated
+            && cell.excuse.is_none()
     };
-    let needs_attention = check
+    let needs_attention = results
         .matrix
         .iter()
-        .filter(|result| result.property == *name)
-        .any(|result| result.fails || (!check.survey && is_unexcused(result)));
+        .filter(|cell| cell.property == *name)
+        .any(|cell| cell.fails || (!results.survey && is_unexcused(cell)));
 
-    let is_secondary = check.secondary.contains(&name.as_str());
-    !is_secondary || needs_attention || check.gate.requires(name)
+    let is_secondary = results.secondary.contains(&name.as_str());
+    !is_secondary || needs_attention || results.gate.requires(name)
 }
 
 /// Returns the table of properties. The terminal has a shorter one by default.
-fn overview(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
+fn overview(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
     let table = |sentences: &[&Sentence]| {
-        let table = PropertyTable::new(check, sentences);
+        let table = PropertyTable::new(results, sentences);
         [
             Block::Rendered(table.text(), table.render()),
             Block::note(table.legend()),
         ]
     };
 
-    let all = check.sentences.iter().collect_vec();
+    let all = results.sentences.iter().collect_vec();
     let (shown, omitted): (Vec<_>, Vec<_>) = all
         .iter()
         .copied()
-        .partition(|sentence| is_shown(sentence, check, view));
+        .partition(|sentence| is_shown(sentence, results, view));
 
-    let profiles = check
+    let profiles = results
         .matrix
         .iter()
-        .map(|result| &result.profile)
+        .map(|cell| &cell.profile)
         .unique()
         .collect_vec();
-    let has_conditions = check.matrix.iter().any(|result| result.condition.is_some());
+    let has_conditions = results.matrix.iter().any(|cell| cell.condition.is_some());
     let has_row_per_result =
         profiles.len() > PROFILES_MAX && !has_conditions && view.properties.is_empty();
 
     let mut brief = Vec::new();
     if has_row_per_result {
-        brief.push(profile_table(check, &profiles));
+        brief.push(profile_table(results, &profiles));
         brief.push(Block::note(
             "--verbose shows all properties, and the limits of each search.",
         ));
@@ -438,16 +429,16 @@ fn overview(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
 }
 
 /// Returns a table that groups the profiles by their worst result. Many that pass are only counted.
-fn profile_table(check: &FamilyResults, profiles: &[&String]) -> Block {
-    let results = profiles
+fn profile_table(results: &ModelCheckResults, profiles: &[&String]) -> Block {
+    let worst_results = profiles
         .iter()
-        .map(|profile| (worst_result(check, profile), profile));
-    let mut rows = grouped(results);
+        .map(|profile| (worst_result(results, profile), profile));
+    let mut rows = grouped(worst_results);
     rows.sort_by_key(|(result, _)| result == NO_VIOLATION);
 
     TableBuilder::new("", &rows)
         .text("result", |(result, _)| result.clone())
-        .text(check.profile_noun.heading(), |(result, names)| {
+        .text(results.profile_noun.heading(), |(result, names)| {
             if result == NO_VIOLATION && names.len() > PROFILES_MAX {
                 format!("{} of {}", names.len(), profiles.len())
             } else {
@@ -458,17 +449,17 @@ fn profile_table(check: &FamilyResults, profiles: &[&String]) -> Block {
 }
 
 /// Describes the worst result of a profile, apart from probes. A violation that fails the check is the worst.
-fn worst_result(check: &FamilyResults, profile: &str) -> String {
+fn worst_result(results: &ModelCheckResults, profile: &str) -> String {
     use isrlab_checker::Verdict::{Holds, Inconclusive, Violated};
 
     // Verdicts rise from `NotTested` through `Holds` and `Inconclusive` to `Violated`.
     // `max_by_key` returns the last of equal elements, so `rev` makes it choose the first.
-    let worst = check
+    let worst = results
         .matrix
         .iter()
-        .filter(|result| result.profile == profile && result.kind != PropertyKind::Probe)
+        .filter(|cell| cell.profile == profile && cell.kind != PropertyKind::Probe)
         .rev()
-        .max_by_key(|result| (result.fails && result.verdict == Violated, result.verdict));
+        .max_by_key(|cell| (cell.fails && cell.verdict == Violated, cell.verdict));
 
     match worst {
         Some(worst) if worst.verdict == Violated => {
@@ -477,7 +468,7 @@ fn worst_result(check: &FamilyResults, profile: &str) -> String {
             } else {
                 Mark::Warning
             };
-            let statement = &check.property(worst).statement;
+            let statement = &results.property(worst).statement;
             format!("{} violates \"{statement}\"", mark.symbol())
         }
         Some(worst) if worst.verdict == Inconclusive => "? the search did not finish".to_owned(),
@@ -487,43 +478,43 @@ fn worst_result(check: &FamilyResults, profile: &str) -> String {
 }
 
 /// Says what was searched.
-fn extent(check: &FamilyResults, outcome: Outcome) -> Vec<Block> {
-    let states: u64 = check
+fn extent(results: &ModelCheckResults, outcome: Outcome) -> Vec<Block> {
+    let states: u64 = results
         .reports
         .iter()
         .map(|report| report.distinct_states)
         .sum();
     let states = counted(states, "state");
-    let size = if check.reached_limit().is_some() || outcome == Outcome::Bug {
+    let size = if results.reached_limit().is_some() || outcome == Outcome::Bug {
         format!("The search stopped early, after {states}.")
-    } else if check.reports.iter().all(|report| report.is_complete()) {
+    } else if results.reports.iter().all(|report| report.is_complete()) {
         format!("The search visited all {states}.")
     } else {
         format!("The searches visited {states}.")
     };
 
-    let bounds = check.searched.first().cloned().unwrap_or_default();
+    let bounds = results.searched.first().cloned().unwrap_or_default();
     vec![
         Block::brief(Block::note(bounds)),
-        Block::verbose([Block::note(chain!(&check.searched, [&size]).join(" "))]),
+        Block::verbose([Block::note(chain!(&results.searched, [&size]).join(" "))]),
     ]
 }
 
 /// Lists the result of each property in each model.
-fn result_table(check: &FamilyResults, view: &CheckView) -> Block {
-    let table = TableBuilder::new("Single results", &check.matrix)
-        .text("model", |result| result.model.clone())
-        .text("property", |result| result.property.to_owned())
-        .text("result", |result| {
-            let mut text = describe(result);
-            if let Some(reason) = result.excuse {
+fn result_table(results: &ModelCheckResults, view: &CheckView) -> Block {
+    let table = TableBuilder::new("Single results", &results.matrix)
+        .text("model", |cell| cell.model.clone())
+        .text("property", |cell| cell.property.to_owned())
+        .text("result", |cell| {
+            let mut text = describe(cell);
+            if let Some(reason) = cell.excuse {
                 text += &format!("; known violation: {reason}");
             }
-            if result.comparison.is_changed() {
-                text += &format!("; {}", result.comparison);
+            if cell.comparison.is_changed() {
+                text += &format!("; {}", cell.comparison);
             }
             TableCell {
-                mark: Some(mark(check, result)),
+                mark: Some(mark(results, cell)),
                 ..text.into()
             }
         })
@@ -537,35 +528,35 @@ fn result_table(check: &FamilyResults, view: &CheckView) -> Block {
 }
 
 /// Shows the requested counterexamples.
-fn counterexample_texts(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
-    let block = |result: &PropertyResult| {
+fn counterexample_texts(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
+    let block = |cell: &ModelCell| {
         let text = counterexample_text(
-            check.trace(result)?,
+            results.trace(cell)?,
             view.counterexamples.unwrap_or_default(),
         );
         Some(Block::terminal_only(text))
     };
 
     if view.counterexamples.is_some() {
-        return check.selected_cells().filter_map(block).collect();
+        return results.selected_cells().filter_map(block).collect();
     }
-    if view.properties.is_empty() && !check.fails() {
+    if view.properties.is_empty() && !results.fails() {
         // Only the user can judge whether a real cluster takes these steps.
-        return check.unconfirmed().find_map(block).into_iter().collect();
+        return results.unconfirmed().find_map(block).into_iter().collect();
     }
     if view.properties.is_empty() && view.shows_first {
-        return check
+        return results
             .selected_cells()
-            .filter(|result| result.fails)
+            .filter(|cell| cell.fails)
             .find_map(block)
             .into_iter()
             .collect();
     }
 
     let first = |name: &String| {
-        let found = check
+        let found = results
             .selected_cells()
-            .filter(|result| result.property == *name)
+            .filter(|cell| cell.property == *name)
             .find_map(block);
         found.unwrap_or(Block::Note(format!(
             "The search found no counterexample to {name}."
@@ -575,26 +566,26 @@ fn counterexample_texts(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
 }
 
 /// Shows the counterexample of each profile to each property under each condition. The requested ones are open.
-fn counterexample_diagrams(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
+fn counterexample_diagrams(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
     let first_of = |name: &String| {
-        check
+        results
             .selected
             .iter()
-            .find(|&&index| check.matrix[index].property == *name)
+            .find(|&&index| results.matrix[index].property == *name)
     };
     let requested = view.properties.iter().filter_map(first_of).collect_vec();
 
     let mut blocks = Vec::new();
-    let results = check
+    let shown = results
         .sentences
         .iter()
         .flat_map(|sentence| &sentence.results);
-    for index in results.filter_map(|result| result.cell) {
-        let result = &check.matrix[index];
-        let Some(trace) = check.trace(result) else {
+    for index in shown.filter_map(|result| result.cell) {
+        let cell = &results.matrix[index];
+        let Some(trace) = results.trace(cell) else {
             continue;
         };
-        let title = format!("{}: {}", result.property, result.model);
+        let title = format!("{}: {}", cell.property, cell.model);
         let folding = if requested.contains(&&index) {
             Folding::Open
         } else {
@@ -607,8 +598,8 @@ fn counterexample_diagrams(check: &FamilyResults, view: &CheckView) -> Vec<Block
 }
 
 /// Shows the size and the coverage of each search. The terminal has them only with `--verbose`.
-fn searches(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
-    let unexercised = check.unexercised.iter().map(|name| {
+fn searches(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
+    let unexercised = results.unexercised.iter().map(|name| {
         Item::new(
             Mark::Inconclusive,
             format!("Never tested: {name}"),
@@ -616,7 +607,7 @@ fn searches(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
         )
     });
 
-    let table = TableBuilder::new("State spaces", &check.reports)
+    let table = TableBuilder::new("State spaces", &results.reports)
         .text("model", |report| report.model.clone())
         .number("distinct states", |report| {
             TableCell::count(report.distinct_states)
@@ -632,7 +623,7 @@ fn searches(check: &FamilyResults, view: &CheckView) -> Vec<Block> {
         .build();
 
     let counts = Block::definitions(
-        check
+        results
             .reports
             .iter()
             .map(|report| (&report.model, coverage(report))),

@@ -13,7 +13,7 @@
 //! A row then has a line for each group of profiles with the same results. See [`Layout`].
 
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_models::check::{FamilyResults, ProfileResult, PropertyResult, Sentence};
+use isrlab_models::check::{ModelCell, ModelCheckResults, ProfileResult, Sentence};
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use textwrap::Options;
@@ -88,15 +88,15 @@ struct Row {
 struct Entry {
     mark: Option<Mark>,
     text: String,
-    /// The index in [`FamilyResults::matrix`] of the result whose counterexample the entry links to.
+    /// The index in [`ModelCheckResults::matrix`] of the result whose counterexample the entry links to.
     counterexample: Option<usize>,
 }
 
 /// Returns the symbol for the result of one property in one model.
-pub(crate) fn mark(check: &FamilyResults, cell: &PropertyResult) -> Mark {
+pub(crate) fn mark(results: &ModelCheckResults, cell: &ModelCell) -> Mark {
     match cell.verdict {
         Verdict::Holds => Mark::Ok,
-        Verdict::Violated if check.is_warning(cell) => Mark::Warning,
+        Verdict::Violated if results.is_warning(cell) => Mark::Warning,
         Verdict::Violated => Mark::Failed,
         Verdict::NotTested | Verdict::Inconclusive => Mark::Inconclusive,
     }
@@ -105,7 +105,7 @@ pub(crate) fn mark(check: &FamilyResults, cell: &PropertyResult) -> Mark {
 impl Entry {
     /// Looks up the result of a property under one profile and condition.
     fn new(
-        check: &FamilyResults,
+        results: &ModelCheckResults,
         sentence: &Sentence,
         profile: &str,
         condition: Option<&str>,
@@ -119,7 +119,7 @@ impl Entry {
 
         let (mark, text) = match result.cell {
             Some(cell) if result.verdict != Verdict::NotTested => {
-                (mark(check, &check.matrix[cell]), &*result.detail)
+                (mark(results, &results.matrix[cell]), &*result.detail)
             }
             _ => (Mark::Inconclusive, "not tested"),
         };
@@ -128,7 +128,7 @@ impl Entry {
             text: text.to_owned(),
             counterexample: result
                 .cell
-                .filter(|&cell| check.trace(&check.matrix[cell]).is_some()),
+                .filter(|&cell| results.trace(&results.matrix[cell]).is_some()),
         }
     }
 
@@ -174,7 +174,7 @@ impl Row {
 
 /// The profiles and conditions that a table covers. It builds the titles and rows from them.
 struct Dimensions<'a> {
-    check: &'a FamilyResults,
+    results: &'a ModelCheckResults,
     profiles: Vec<&'a str>,
     /// The names of the conditions, or one `None` if the check has no conditions.
     conditions: Vec<Option<&'a str>>,
@@ -211,7 +211,7 @@ impl Dimensions<'_> {
 
         let mut names: Vec<&str> = Vec::new();
         if layout == Layout::ProfileGroups {
-            names.push(self.check.profile_noun.heading());
+            names.push(self.results.profile_noun.heading());
         }
         names.extend(
             self.conditions
@@ -228,7 +228,7 @@ impl Dimensions<'_> {
     /// Returns the name of a profile, and below it any origin such as `since 2.1`.
     fn profile_title(&self, profile: &str) -> Vec<String> {
         let mut lines = vec![profile.to_owned()];
-        if let Some(&origin) = self.check.origins.get(profile) {
+        if let Some(&origin) = self.results.origins.get(profile) {
             lines.push(origin.to_owned());
         }
         lines
@@ -255,7 +255,7 @@ impl Dimensions<'_> {
     fn entries(&self, sentence: &Sentence, profile: &str) -> Vec<Entry> {
         self.conditions
             .iter()
-            .map(|&condition| Entry::new(self.check, sentence, profile, condition))
+            .map(|&condition| Entry::new(self.results, sentence, profile, condition))
             .collect()
     }
 
@@ -292,15 +292,15 @@ impl Dimensions<'_> {
 
 impl PropertyTable {
     /// Builds a table with a row for each of the `sentences`.
-    pub(crate) fn new(check: &FamilyResults, sentences: &[&Sentence]) -> Self {
-        let results = || sentences.iter().flat_map(|sentence| &sentence.results);
+    pub(crate) fn new(results: &ModelCheckResults, sentences: &[&Sentence]) -> Self {
+        let profile_results = || sentences.iter().flat_map(|sentence| &sentence.results);
         let dimensions = Dimensions {
-            check,
-            profiles: results()
+            results,
+            profiles: profile_results()
                 .map(|result| result.profile.as_str())
                 .unique()
                 .collect(),
-            conditions: results()
+            conditions: profile_results()
                 .map(|result| result.condition.as_deref())
                 .unique()
                 .collect(),

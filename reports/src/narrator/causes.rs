@@ -23,8 +23,8 @@ use isrlab_sim::summary::RunSummary;
 use super::kafka_errors::explain_produce_error;
 use crate::human::{capitalized, count, counted, duration, ms, time};
 use crate::run_log::{
-    ErrorBurst, Incident, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader,
-    UnwritablePeriod, describe_outage,
+    ErrorBurst, Incident, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader, WriteOutage,
+    describe_outage,
 };
 
 const REASSIGNED: &str = "A reassignment changed the replicas.";
@@ -495,7 +495,7 @@ impl<'a> Causes<'a> {
                 format!("Broker {} still acted as the leader.", stale.broker),
                 self.of_leader(stale.from_ns, partition),
             )
-        } else if let Some(&UnwritablePeriod {
+        } else if let Some(&WriteOutage {
             from_ns, reason, ..
         }) = outage
         {

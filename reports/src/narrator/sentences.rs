@@ -30,7 +30,7 @@ use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
 use crate::run_log::{
-    ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, UnwritablePeriod, Write,
+    ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, Write, WriteOutage,
     blocks_isr_changes, describe_outage,
 };
 
@@ -967,8 +967,8 @@ impl<'a> Narrator<'a> {
 
     /// Adds a step for the start of one phase of an outage, unless the phase is brief. A phase is a period in which
     /// writes fail for the same reason.
-    fn outage_phase(&mut self, partition: PartitionIndex, phase: UnwritablePeriod) {
-        let UnwritablePeriod {
+    fn outage_phase(&mut self, partition: PartitionIndex, phase: WriteOutage) {
+        let WriteOutage {
             from_ns,
             until_ns,
             reason,

@@ -68,8 +68,8 @@ pub struct RunLog {
     write_filter: Option<WriteFilter>,
     /// The messages that the [`Window`] selects.
     pub messages: Vec<WindowMessage>,
-    pub(super) memberships: Vec<MembershipChange>,
-    /// The latest [`MembershipChange::is_in`] of each replica, by partition and slot.
+    pub(super) memberships: Vec<SampledMembership>,
+    /// The latest [`SampledMembership::is_in`] of each replica, by partition and slot.
     latest_membership: Vec<Vec<Option<bool>>>,
     window: Option<Window>,
     /// Indexes into `bursts`, by partition and error.
@@ -79,7 +79,7 @@ pub struct RunLog {
 }
 
 /// A sample found that a replica's place in the ISR differs from that in the previous sample.
-pub(super) struct MembershipChange {
+pub(super) struct SampledMembership {
     pub at: SimTime,
     pub partition: PartitionIndex,
     pub slot: usize,
@@ -280,7 +280,7 @@ impl RunLog {
             if *was_in != is_in {
                 *was_in = is_in;
                 if self.admit(at, self.memberships.len()) {
-                    self.memberships.push(MembershipChange {
+                    self.memberships.push(SampledMembership {
                         at,
                         partition,
                         slot,

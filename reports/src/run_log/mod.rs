@@ -27,7 +27,7 @@ pub(crate) use facts::oversized_topics;
 pub(crate) use incidents::Incident;
 pub use log::{EVENTS_MAX, PartitionSample, RunLog, Window, WindowMessage};
 pub(crate) use log::{ErrorBurst, blocks_isr_changes};
-pub use partition::{Occurrence, PartitionHistory, StaleLeader, UnwritablePeriod};
+pub use partition::{Occurrence, PartitionHistory, StaleLeader, WriteOutage};
 pub(crate) use series::{LagPoint, LagSeries, TimestampSeries};
 pub use series::{RunSeries, UtilisationSeries};
 pub(crate) use writes::{LoggedWrite, ReplicaAppend, Retry, Write};

@@ -3,7 +3,9 @@
 //! A line may lack its time, its broker or its offsets, all of which a `Change` requires.
 //! So changes have their serialised form, in which an unknown field is null.
 
-use isrlab_logs::{IsrMove, LoggedElection, LoggedIsrChange, Logs, NO_LEADER, Name, Partition};
+use isrlab_logs::{
+    LoggedElection, LoggedIsrChange, Logs, MembershipChange, NO_LEADER, Name, Partition,
+};
 use isrlab_sim::event::IsrChangeKind;
 use itertools::Itertools;
 use serde_json::{Value, json};
@@ -75,10 +77,10 @@ pub(crate) fn changes(logs: &Logs) -> Vec<ObservedChange<'_>> {
     changes
 }
 
-fn change_kind(direction: IsrMove) -> IsrChangeKind {
+fn change_kind(direction: MembershipChange) -> IsrChangeKind {
     match direction {
-        IsrMove::Left => IsrChangeKind::Shrink,
-        IsrMove::Joined => IsrChangeKind::Expand,
+        MembershipChange::Left => IsrChangeKind::Shrink,
+        MembershipChange::Joined => IsrChangeKind::Expand,
     }
 }
 

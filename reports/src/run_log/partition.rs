@@ -56,9 +56,9 @@ pub struct PartitionHistory {
     /// The eligible leader replicas (ELR, KIP-966) from each time on, as broker ids. It is empty at first.
     pub(crate) elr: Vec<(u64, Vec<i32>)>,
     /// The outages of the history checker, in order of time. Each is split where its reason changes.
-    pub outages: Vec<UnwritablePeriod>,
+    pub outages: Vec<WriteOutage>,
     /// The periods in which the brokers' state blocked commits, whether or not a record waited.
-    pub(crate) obstacles: Vec<UnwritablePeriod>,
+    pub(crate) obstacles: Vec<WriteOutage>,
     /// The periods with a stale leader that lasted at least 100 ms.
     pub stale_leaders: Vec<StaleLeader>,
     /// The number of replicas removed from the ISR. `expands` counts those added.
@@ -80,7 +80,7 @@ pub(super) struct ActingLeader {
 
 /// A period in which producers could not write to a partition.
 #[derive(Clone, Copy, Debug)]
-pub struct UnwritablePeriod {
+pub struct WriteOutage {
     /// The start, in virtual time.
     pub from_ns: u64,
     /// The end, which is not part of it.
@@ -124,7 +124,7 @@ impl PartitionHistory {
     }
 
     /// Returns the phases of the outages that begin during `time`.
-    pub(super) fn phases(&self, time: &Range<u64>) -> &[UnwritablePeriod] {
+    pub(super) fn phases(&self, time: &Range<u64>) -> &[WriteOutage] {
         let first_from = |at| self.outages.partition_point(|phase| phase.from_ns < at);
         &self.outages[first_from(time.start)..first_from(time.end)]
     }
@@ -136,7 +136,7 @@ impl PartitionHistory {
     }
 
     /// Groups the outages that follow each other without a gap.
-    pub(crate) fn joined_outages(&self) -> impl Iterator<Item = &[UnwritablePeriod]> {
+    pub(crate) fn joined_outages(&self) -> impl Iterator<Item = &[WriteOutage]> {
         self.outages
             .chunk_by(|one, next| one.until_ns == next.from_ns)
     }
@@ -157,7 +157,7 @@ impl PartitionHistory {
                     Some(obstacle) => (obstacle.from_ns.min(end_ns), None),
                     None => (end_ns, None),
                 };
-                self.outages.push(UnwritablePeriod {
+                self.outages.push(WriteOutage {
                     from_ns,
                     until_ns,
                     reason,
@@ -310,7 +310,7 @@ impl RunLog {
                 } => all[*partition].elr.push((at, new_elr.to_vec())),
                 Change::Role(role) => all[role.partition].add_role(at, role),
                 Change::Unavailable(obstacle) => {
-                    all[obstacle.partition].obstacles.push(UnwritablePeriod {
+                    all[obstacle.partition].obstacles.push(WriteOutage {
                         from_ns: obstacle.from.as_nanos(),
                         until_ns: obstacle.until.as_nanos(),
                         reason: Some(obstacle.reason),

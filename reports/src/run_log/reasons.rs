@@ -18,7 +18,7 @@ use itertools::{Itertools, chain, izip};
 
 use super::episode::{Impact, Reason};
 use super::facts::{PartitionFacts, touches};
-use super::partition::{Occurrence, UnwritablePeriod};
+use super::partition::{Occurrence, WriteOutage};
 use super::periods::Periods;
 use crate::human::{counted, listed};
 
@@ -199,7 +199,7 @@ impl PartitionFacts<'_> {
     ///
     /// A failed follower delays records only while the leader has uncommitted records and its high watermark stands
     /// still. If the run had too many such stalls to record them all, the whole phase counts.
-    fn awaited_obstacle(&self, phase: &UnwritablePeriod) -> Option<(Unavailability, Periods)> {
+    fn awaited_obstacle(&self, phase: &WriteOutage) -> Option<(Unavailability, Periods)> {
         let obstacle = phase.reason?;
         let time = phase.from_ns..phase.until_ns;
         let knows_all_stalls = self.run.summary.hw_pauses.len() < HwPause::LISTED_MAX;

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use isrlab_protocol::{Offset, ProduceError};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
-    Batch, Cause, Change, Event, Evidence, PartitionIndex, RecordEvent, ReplicaId, Span,
+    Batch, Cause, Change, Event, Evidence, PartitionIndex, PartitionReplica, RecordEvent, Span,
 };
 
 /// Limits the unacknowledged appends of one producer and partition. With acks=0 no acknowledgement follows.
@@ -86,11 +86,11 @@ impl WriteFilter {
     fn append(
         &mut self,
         at: SimTime,
-        replica: ReplicaId,
+        replica: PartitionReplica,
         span: Span,
         batch: Option<Batch>,
     ) -> Option<(PartitionIndex, Write)> {
-        let ReplicaId { partition, broker } = replica;
+        let PartitionReplica { partition, broker } = replica;
         let state = &mut self.partitions[partition];
         let append = ReplicaAppend { at, broker, span };
         if let Some(batch) = batch {

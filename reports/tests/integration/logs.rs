@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use isrlab_logs::{IsrChangeStatus, IsrMove, Logs};
+use isrlab_logs::{IsrChangeStatus, Logs, MembershipChange};
 use isrlab_reports::document;
 use itertools::Itertools;
 
@@ -34,8 +34,8 @@ fn facts(logs: &Logs) -> String {
         change
             .replicas()
             .map(move |(id, direction)| match direction {
-                IsrMove::Joined => format!("+{id}{status}"),
-                IsrMove::Left => format!("-{id}{status}"),
+                MembershipChange::Joined => format!("+{id}{status}"),
+                MembershipChange::Left => format!("-{id}{status}"),
             })
     });
     let elections = logs.history.elections.iter().map(|election| {

@@ -28,7 +28,7 @@ pub use evaluation::{Evaluation, Evaluations};
 pub use lag::{Drained, ExcessRises, LagParts, LagSample, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;
-pub use record::{Batch, Candidates, Evidence, PartitionStatus, RecordEvent, ReplicaId};
+pub use record::{Batch, Candidates, Evidence, PartitionReplica, PartitionStatus, RecordEvent};
 pub(crate) use resource::Meter;
 pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use scope::Scope;

@@ -138,7 +138,7 @@ pub enum RecordEvent {
     /// A leader appended records.
     Appended {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The stint and the offsets of the records.
         span: Span,
         /// The producer's numbers of the records.
@@ -147,14 +147,14 @@ pub enum RecordEvent {
     /// A replica appended records that a leader wrote.
     Replicated {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The stint and the offsets of the records.
         span: Span,
     },
     /// A replica set its high watermark to `offset`, which can equal the former value.
     HighWatermark {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The former value; `None` for the initial state.
         from: Option<Offset>,
         /// The new value. It can also be lower.
@@ -198,7 +198,7 @@ pub enum Evidence {
     /// last checkpoint. Precedes its `HighWatermark`.
     StaleCheckpoint {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The high watermark in the checkpoint.
         offset: Offset,
     },
@@ -206,7 +206,7 @@ pub enum Evidence {
     /// the truncation rule that it used.
     Reconciled {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The leader's `broker.id`.
         leader: i32,
         /// The defect to blame if the logs still differ.
@@ -228,7 +228,7 @@ pub enum Evidence {
     /// The run ends. `last` is the last span of the replica's log; `None` if the log is empty.
     FinalLog {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The checker's own copy of the log must end with it.
         last: Option<Span>,
     },
@@ -268,7 +268,7 @@ pub enum Evidence {
     /// ones at the same offsets.
     AssumedReplicated {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The stint and the offsets of the records.
         span: Span,
         /// The cause to blame if the replica later leads without the records.
@@ -308,7 +308,7 @@ pub enum Evidence {
     /// A broker that became the leader while it was starting now accepts connections.
     LeaderServes {
         /// The partition, and the broker that has this log.
-        replica: ReplicaId,
+        replica: PartitionReplica,
         /// The leader epoch in which it leads.
         epoch: i32,
     },
@@ -346,7 +346,7 @@ impl Batch {
 
 /// The replica of a partition on one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct ReplicaId {
+pub struct PartitionReplica {
     /// The partition that it copies.
     pub partition: PartitionIndex,
     /// The `broker.id`.

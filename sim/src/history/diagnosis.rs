@@ -15,7 +15,7 @@
 //! To recognise another Kafka bug, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
-use super::replicas::{Affected, EventOrder, Removed, Tenure};
+use super::replicas::{Affected, EventIndex, Removed, Tenure};
 use crate::event::{Cause, Removal};
 use crate::suspects::{Clue, suspected_cause};
 use isrlab_protocol::profile::Defect;
@@ -95,7 +95,7 @@ fn removed_by_leader(loss: &Loss) -> Option<Cause> {
         && let Some(followed) = removed.leader
         && let Some(origin) = loss.final_removal(followed)
         && origin.is_by_fault()
-        && origin.step < removed.step
+        && origin.event_index < removed.event_index
     {
         return blame(loss, origin);
     }
@@ -135,7 +135,7 @@ fn earlier_leader_assumed_replicated(loss: &Loss) -> Option<Cause> {
         .tenures
         .iter()
         .rev()
-        .filter(|tenure| tenure.step <= loss.dropped_at)
+        .filter(|tenure| tenure.event_index <= loss.dropped_at)
         .filter(is_after_write)
         .find_map(|tenure| counted_as_copy(loss, tenure.broker))
 }
@@ -151,7 +151,7 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
             Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
         );
         affected.broker == broker
-            && (affected.step < loss.dropped_at || can_be_late)
+            && (affected.event_index < loss.dropped_at || can_be_late)
             && span.clip(affected.span.start, affected.span.end).is_some()
     };
 
@@ -170,7 +170,7 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
 /// Matches if a power loss or a lost disk destroyed the last copy of the records.
 fn last_copy_destroyed(loss: &Loss) -> Option<Cause> {
     let last_fault = loss.faults().last()?;
-    if loss.survived(last_fault.step) {
+    if loss.survived(last_fault.event_index) {
         return None;
     }
     if !is_risk_chosen(loss) && was_unreplicated(loss) {
@@ -214,7 +214,7 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
     let mut later = replicas
         .tenures
         .iter()
-        .filter(|tenure| tenure.step > fault.step);
+        .filter(|tenure| tenure.event_index > fault.event_index);
     let led_again = later
         .next()
         .is_some_and(|next| next.begins_to_lead && next.broker == fault.broker);
@@ -234,8 +234,9 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
     } else {
         // The lost records are the replacements. Check that the new leader kept the originals.
         let kept_too_long = replicas.removals(destroyed).any(|removed| {
-            let is_later_by_leader = removed.broker == leader && removed.step > fault.step;
-            is_later_by_leader && (removed.is_by_fault() || removed.step > loss.dropped_at)
+            let is_later_by_leader =
+                removed.broker == leader && removed.event_index > fault.event_index;
+            is_later_by_leader && (removed.is_by_fault() || removed.event_index > loss.dropped_at)
         });
         log.overlaps(destroyed) || (led_again && kept_too_long)
     }
@@ -251,14 +252,16 @@ fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
         .iter()
         .rev()
         .filter(|tenure| {
-            !tenure.begins_to_lead && tenure.step < loss.dropped_at && tenure.eligible_by.is_some()
+            !tenure.begins_to_lead
+                && tenure.event_index < loss.dropped_at
+                && tenure.eligible_by.is_some()
         })
         .find(|election| {
             let Some(newest_stint) = election.newest_stint else {
                 return false;
             };
             let had_stint_begun = loss.span.stint <= newest_stint;
-            let lacked_them = loss.lacks_since(election.broker, election.step);
+            let lacked_them = loss.lacks_since(election.broker, election.event_index);
             (had_stint_begun && lacked_them) || deleted_late(loss, election)
         })?;
     wrong.eligible_by.map(Cause::Defect)
@@ -267,7 +270,7 @@ fn earlier_wrong_election(loss: &Loss) -> Option<Cause> {
 /// Matches if a reassignment deleted the last copy of the records, and no leader was elected afterwards.
 fn last_copy_reassigned(loss: &Loss) -> Option<Cause> {
     let last = loss.removals().last()?;
-    if last.reason != Removal::Reassignment || loss.survived(last.step) {
+    if last.reason != Removal::Reassignment || loss.survived(last.event_index) {
         return None;
     }
 
@@ -292,7 +295,7 @@ fn earlier_leader_lost_them(loss: &Loss) -> Option<Cause> {
             .replicas
             .tenures
             .iter()
-            .find(|tenure| tenure.begins_to_lead && tenure.step > fault.step);
+            .find(|tenure| tenure.begins_to_lead && tenure.event_index > fault.event_index);
         next.is_some_and(|tenure| tenure.broker == fault.broker)
     };
     let fault = loss.faults().find(led_next)?;
@@ -326,10 +329,12 @@ fn blame(loss: &Loss, removed: &Removed) -> Option<Cause> {
 /// only member of the ISR, in a cluster without ELR. Returns false if the settings allow the loss.
 fn led_as_last_member(loss: &Loss, fault: &Removed) -> bool {
     let next_leadership = loss.replicas.tenures.iter().find(|tenure| {
-        tenure.begins_to_lead && tenure.broker == fault.broker && tenure.step > fault.step
+        tenure.begins_to_lead
+            && tenure.broker == fault.broker
+            && tenure.event_index > fault.event_index
     });
     let was_last = next_leadership
-        .is_some_and(|tenure| tenure.is_last_without_elr && tenure.step <= loss.dropped_at);
+        .is_some_and(|tenure| tenure.is_last_without_elr && tenure.event_index <= loss.dropped_at);
     was_last && allowance(loss).is_none()
 }
 
@@ -366,13 +371,13 @@ fn was_unreplicated(loss: &Loss) -> bool {
 /// Whether the settings do not allow the loss, and it happened while a reassignment had left fewer electable replicas
 /// than `min.insync.replicas`.
 fn lacked_spare_copy(loss: &Loss) -> bool {
-    let elected_at = loss.elections.first().map(|election| election.step);
-    let lost_at = elected_at.or(loss.faults().last().map(|fault| fault.step));
-    let in_shortage = |step| {
+    let elected_at = loss.elections.first().map(|election| election.event_index);
+    let lost_at = elected_at.or(loss.faults().last().map(|fault| fault.event_index));
+    let in_shortage = |event_index| {
         loss.replicas
             .shortages
             .iter()
-            .any(|shortage| shortage.contains(&step))
+            .any(|shortage| shortage.contains(&event_index))
     };
     allowance(loss).is_none() && lost_at.is_some_and(in_shortage)
 }
@@ -380,20 +385,24 @@ fn lacked_spare_copy(loss: &Loss) -> bool {
 /// Whether a reassignment had removed the new leader's replica, and the broker learned of that late: it deleted its log
 /// after `election`, but before it began to lead.
 fn deleted_late(loss: &Loss, election: &Tenure) -> bool {
-    let Tenure { step, broker, .. } = *election;
+    let Tenure {
+        event_index,
+        broker,
+        ..
+    } = *election;
     let led = loss
         .replicas
         .tenures
         .iter()
-        .filter(|tenure| tenure.step > step)
+        .filter(|tenure| tenure.event_index > event_index)
         .find(|tenure| tenure.begins_to_lead && tenure.broker == broker);
-    let steps = step..led.map_or(EventOrder::MAX, |tenure| tenure.step);
+    let event_indices = event_index..led.map_or(EventIndex::MAX, |tenure| tenure.event_index);
 
     election.eligible_by == Some(Defect::RemovedReplicaElected)
         && loss.leader() == Some(broker)
         && loss.replicas.removals(loss.span).any(|removed| {
             removed.broker == broker
                 && removed.reason == Removal::Reassignment
-                && steps.contains(&removed.step)
+                && event_indices.contains(&removed.event_index)
         })
 }

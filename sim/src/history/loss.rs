@@ -3,16 +3,16 @@
 //! [`allowance`] decides the verdict. It knows no bug of Kafka: [`super::diagnosis`] looks for those.
 //!
 //! A [`Loss`] selects the events that concern some lost records. A [`Tenure`] is an election, or the moment at which
-//! the elected broker begins to lead. A *removal* takes records from one log. An [`EventOrder`] numbers both in their
+//! the elected broker begins to lead. A *removal* takes records from one log. An [`EventIndex`] numbers both in their
 //! order.
 //!
-//! For example, only the leader, broker 1, has the records. It loses its disk in step 3. Broker 2 is elected in step 4,
-//! and leads in step 5. So broker 1 *held* the records until step 3.
-//! `elections` has steps 4 and 5, and `dropped_at` is 5.
+//! For example, only the leader, broker 1, has the records. It loses its disk at event 3. Broker 2 is elected at event 4,
+//! and leads at event 5. So broker 1 *held* the records until event 3.
+//! `elections` has events 4 and 5, and `dropped_at` is 5.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::replicas::{EventOrder, Removed, Replicas, Tenure};
+use super::replicas::{EventIndex, Removed, Replicas, Tenure};
 use crate::engine::SimTime;
 use crate::event::{Allowance, Removal, Span};
 use isrlab_protocol::Acks;
@@ -44,10 +44,10 @@ pub(super) struct Loss<'a> {
     pub acks: Acks,
     /// The elections after the last leader that had the records, until a broker led without them.
     pub elections: &'a [Tenure],
-    /// The step at which a broker began to lead without the records; `EventOrder::MAX` if none did.
-    pub dropped_at: EventOrder,
-    /// The last step at which each broker had the records; `EventOrder::MAX` if it still has them.
-    held: BTreeMap<i32, EventOrder>,
+    /// The event at which a broker began to lead without the records; `EventIndex::MAX` if none did.
+    pub dropped_at: EventIndex,
+    /// The last event at which each broker had the records; `EventIndex::MAX` if it still has them.
+    held: BTreeMap<i32, EventIndex>,
 }
 
 impl<'a> Loss<'a> {
@@ -55,24 +55,24 @@ impl<'a> Loss<'a> {
     ///
     /// All records of `span` must have the same history; see [`Replicas::uniform_parts`].
     pub(super) fn new(replicas: &'a Replicas, span: Span, acks: Acks) -> Self {
-        // Later entries replace earlier ones, so each broker keeps its last step.
+        // Later entries replace earlier ones, so each broker keeps its last event.
         let mut held = BTreeMap::new();
         held.extend(
             replicas
                 .removals(span)
-                .map(|removed| (removed.broker, removed.step)),
+                .map(|removed| (removed.broker, removed.event_index)),
         );
         held.extend(
             replicas
                 .holders(span)
-                .map(|broker| (broker, EventOrder::MAX)),
+                .map(|broker| (broker, EventIndex::MAX)),
         );
         let mut loss = Loss {
             replicas,
             span,
             acks,
             elections: &[],
-            dropped_at: EventOrder::MAX,
+            dropped_at: EventIndex::MAX,
             held,
         };
 
@@ -82,7 +82,7 @@ impl<'a> Loss<'a> {
             .iter()
             .position(|tenure| tenure.begins_to_lead)
         {
-            loss.dropped_at = loss.elections[first].step;
+            loss.dropped_at = loss.elections[first].event_index;
             loss.elections = &loss.elections[..=first];
         }
         loss
@@ -92,7 +92,8 @@ impl<'a> Loss<'a> {
     fn tenures_without_records(&self) -> &'a [Tenure] {
         let tenures: &'a [Tenure] = &self.replicas.tenures;
         let had_records = |tenure: &Tenure| {
-            self.held_after(tenure.broker, tenure.step) && !self.removed_in_former_role(tenure)
+            self.held_after(tenure.broker, tenure.event_index)
+                && !self.removed_in_former_role(tenure)
         };
 
         // Once a broker has led without the records, an election alone does not bring them back.
@@ -127,15 +128,16 @@ impl<'a> Loss<'a> {
         };
 
         let tenures = &self.replicas.tenures;
-        let (up_to_election, later) =
-            tenures.split_at(tenures.partition_point(|tenure| tenure.step <= election.step));
+        let (up_to_election, later) = tenures
+            .split_at(tenures.partition_point(|tenure| tenure.event_index <= election.event_index));
 
         // The controller can elect the same broker several times before that broker learns of it.
         let is_repetition =
             |tenure: &&Tenure| tenure.broker == election.broker && !tenure.begins_to_lead;
         let next = later.iter().find(|tenure| !is_repetition(tenure));
-        let until_next = election.step..next.map_or(EventOrder::MAX, |tenure| tenure.step);
-        if !until_next.contains(&removed.step) {
+        let until_next =
+            election.event_index..next.map_or(EventIndex::MAX, |tenure| tenure.event_index);
+        if !until_next.contains(&removed.event_index) {
             return false;
         }
 
@@ -143,8 +145,8 @@ impl<'a> Loss<'a> {
             // `None` means that no defect caused the truncation.
             Removal::Truncation(None) => tenures
                 .iter()
-                .filter(|tenure| tenure.step < election.step)
-                .any(|leader| self.lacks_since(leader.broker, removed.step)),
+                .filter(|tenure| tenure.event_index < election.event_index)
+                .any(|leader| self.lacks_since(leader.broker, removed.event_index)),
             Removal::Reassignment => up_to_election
                 .iter()
                 .rev()
@@ -154,32 +156,34 @@ impl<'a> Loss<'a> {
         }
     }
 
-    /// Returns the last step at which a broker had the records; `None` if it never had them.
-    pub(super) fn held_until(&self, broker: i32) -> Option<EventOrder> {
+    /// Returns the last event at which a broker had the records; `None` if it never had them.
+    pub(super) fn held_until(&self, broker: i32) -> Option<EventIndex> {
         self.held.get(&broker).copied()
     }
 
-    /// Whether a broker had the records at some time after `step`.
-    fn held_after(&self, broker: i32, step: EventOrder) -> bool {
-        self.held_until(broker).is_some_and(|last| last > step)
+    /// Whether a broker had the records at some time after `event_index`.
+    fn held_after(&self, broker: i32, event_index: EventIndex) -> bool {
+        self.held_until(broker)
+            .is_some_and(|last| last > event_index)
     }
 
-    /// Whether a broker never had the records, or lost them for good before `step`.
-    pub(super) fn lacks_since(&self, broker: i32, step: EventOrder) -> bool {
-        self.held_until(broker).is_none_or(|last| last < step)
+    /// Whether a broker never had the records, or lost them for good before `event_index`.
+    pub(super) fn lacks_since(&self, broker: i32, event_index: EventIndex) -> bool {
+        self.held_until(broker)
+            .is_none_or(|last| last < event_index)
     }
 
-    /// Whether any broker had the records after `step`.
-    pub(super) fn survived(&self, step: EventOrder) -> bool {
-        self.held.values().any(|&until| until > step)
+    /// Whether any broker had the records after `event_index`.
+    pub(super) fn survived(&self, event_index: EventIndex) -> bool {
+        self.held.values().any(|&until| until > event_index)
     }
 
     /// Returns the removal after which a broker never had the records again.
     pub(super) fn final_removal(&self, broker: i32) -> Option<&Removed> {
-        let step = self.held_until(broker)?;
+        let event_index = self.held_until(broker)?;
         self.replicas
             .removals(self.span)
-            .find(|removed| removed.step == step)
+            .find(|removed| removed.event_index == event_index)
     }
 
     /// Returns the broker that had the records until it followed the last known leader, which lacked them.
@@ -190,7 +194,8 @@ impl<'a> Loss<'a> {
             .any(|election| election.is_last_known_leader);
         let mut removals = self.replicas.removals(self.span);
         let truncation = removals.find(|removed| {
-            removed.step > self.dropped_at && matches!(removed.reason, Removal::Truncation(_))
+            removed.event_index > self.dropped_at
+                && matches!(removed.reason, Removal::Truncation(_))
         })?;
         is_last_resort.then_some(truncation.broker)
     }
@@ -199,7 +204,7 @@ impl<'a> Loss<'a> {
     pub(super) fn removals(&self) -> impl Iterator<Item = &Removed> {
         self.replicas
             .removals(self.span)
-            .filter(|removed| removed.step < self.dropped_at)
+            .filter(|removed| removed.event_index < self.dropped_at)
     }
 
     /// Returns those of [`Self::removals`] in which a fault destroyed a copy.
@@ -218,7 +223,7 @@ impl<'a> Loss<'a> {
     /// Returns the lowest effective `min.insync.replicas` between the write and the loss.
     fn guaranteed_copies(&self) -> Option<u32> {
         let changes = self.replicas.min_isr_spans.iter().filter(|change| {
-            change.step < self.dropped_at && change.span.intersect(self.span).is_some()
+            change.event_index < self.dropped_at && change.span.intersect(self.span).is_some()
         });
         let at_faults = self.faults().map(|fault| fault.copies);
         at_faults.chain(changes.map(|change| change.copies)).min()
@@ -228,7 +233,7 @@ impl<'a> Loss<'a> {
     pub(super) fn unclean_election(&self) -> Option<&Tenure> {
         self.elections
             .iter()
-            .find(|election| election.allowed_by.is_some() && self.survived(election.step))
+            .find(|election| election.allowed_by.is_some() && self.survived(election.event_index))
     }
 
     /// Returns the broker that was elected without the records.

@@ -25,7 +25,7 @@ use super::waits::{Batching, Fate, Records};
 use super::{HistoryChecker, PartitionInfo, PartitionViolation, ProducerInfo};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
-    Batch, Cause, Evaluation, PartitionIndex, RecordEvent, ReplicaId, Span, Stream,
+    Batch, Cause, Evaluation, PartitionIndex, PartitionReplica, RecordEvent, Span, Stream,
 };
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset, ProduceError};
@@ -286,7 +286,7 @@ impl HistoryChecker {
 
     /// Handles a follower's append.
     #[inline(always)]
-    fn replicate(&mut self, ReplicaId { partition, broker }: ReplicaId, span: Span) {
+    fn replicate(&mut self, PartitionReplica { partition, broker }: PartitionReplica, span: Span) {
         let replicas = &mut self.partitions[partition].replicas;
         self.findings.records.diverged += replicas.fetch_past(broker);
         let is_contiguous = replicas.append(broker, span);
@@ -295,7 +295,11 @@ impl HistoryChecker {
 
     /// Commits the records below a serving leader's new high watermark.
     #[inline(always)]
-    fn commit(&mut self, ReplicaId { partition, broker }: ReplicaId, high_watermark: Offset) {
+    fn commit(
+        &mut self,
+        PartitionReplica { partition, broker }: PartitionReplica,
+        high_watermark: Offset,
+    ) {
         let PartitionHistory {
             replicas, commits, ..
         } = &mut self.partitions[partition];
@@ -586,7 +590,12 @@ impl HistoryChecker {
 
     /// Handles a leader that appends `batch` at the offsets of `span`.
     #[inline(never)]
-    fn append(&mut self, ReplicaId { partition, broker }: ReplicaId, &span: &Span, &batch: &Batch) {
+    fn append(
+        &mut self,
+        PartitionReplica { partition, broker }: PartitionReplica,
+        &span: &Span,
+        &batch: &Batch,
+    ) {
         let producer = &mut self.producers[batch.stream.producer as usize];
         let history = &mut self.partitions[partition];
         let ProducerInfo {

@@ -82,7 +82,7 @@ impl Monitor {
     /// Reports that a leader's ISR change was refused.
     pub(super) fn on_isr_refused(
         &mut self,
-        id: event::ReplicaId,
+        id: event::PartitionReplica,
         error: ControllerError,
         out: &mut Reporter<'_>,
     ) {

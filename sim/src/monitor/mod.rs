@@ -99,7 +99,7 @@ impl Reporter<'_> {
     #[inline(always)]
     fn high_watermark(
         &mut self,
-        replica: event::ReplicaId,
+        replica: event::PartitionReplica,
         from: Offset,
         log: LogOffsets,
         role: ReplicaRole,
@@ -285,8 +285,8 @@ impl Monitor {
         config: &Config,
         partition: PartitionIndex,
         slot: ReplicaSlot,
-    ) -> event::ReplicaId {
-        event::ReplicaId {
+    ) -> event::PartitionReplica {
+        event::PartitionReplica {
             partition,
             broker: self.ids[config.partitions[partition].hosts[slot].broker],
         }
@@ -383,7 +383,7 @@ impl Monitor {
         self.lags.on_event(event);
 
         let broker_id = self.ids[broker];
-        let id = |replica: &Replica| event::ReplicaId {
+        let id = |replica: &Replica| event::PartitionReplica {
             partition: replica.partition(),
             broker: broker_id,
         };
@@ -672,7 +672,7 @@ impl Monitor {
                 .iter()
                 .filter(|replica| replica.state().is_leading());
             for leader in leading_replicas {
-                let replica = event::ReplicaId {
+                let replica = event::PartitionReplica {
                     partition: leader.partition(),
                     broker: self.ids[changed],
                 };

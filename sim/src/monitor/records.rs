@@ -24,7 +24,7 @@ impl Monitor {
     #[inline(always)]
     pub(super) fn on_appended(
         &mut self,
-        id: event::ReplicaId,
+        id: event::PartitionReplica,
         replica: &Replica,
         records: Offset,
         bytes: u64,
@@ -55,7 +55,7 @@ impl Monitor {
     #[inline(always)]
     pub(super) fn on_high_watermark(
         &mut self,
-        id: event::ReplicaId,
+        id: event::PartitionReplica,
         replica: &Replica,
         from: Offset,
         broker: BrokerIndex,
@@ -86,7 +86,7 @@ impl Monitor {
     /// Handles a log that has lost its last records.
     pub(super) fn on_truncated(
         &mut self,
-        id: event::ReplicaId,
+        id: event::PartitionReplica,
         replica: &Replica,
         before: LogOffsets,
         reason: Removal,
@@ -112,7 +112,7 @@ impl Monitor {
     /// Handles a deleted log, and reports that if it `is_change`.
     pub(super) fn on_deleted(
         &mut self,
-        id: event::ReplicaId,
+        id: event::PartitionReplica,
         replica: &Replica,
         reason: Removal,
         is_change: bool,

@@ -322,7 +322,7 @@ fn find_triggers(event: &Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i3
 }
 
 /// Returns the replica and its new end offset if an event changes a log.
-fn new_log_end(event: &Event<'_>) -> Option<(event::ReplicaId, Offset)> {
+fn new_log_end(event: &Event<'_>) -> Option<(event::PartitionReplica, Offset)> {
     match *event {
         Event::Record(
             RecordEvent::Appended { replica, span, .. } | RecordEvent::Replicated { replica, span },
@@ -332,10 +332,10 @@ fn new_log_end(event: &Event<'_>) -> Option<(event::ReplicaId, Offset)> {
             broker,
             to,
             ..
-        })) => Some((event::ReplicaId { partition, broker }, to)),
+        })) => Some((event::PartitionReplica { partition, broker }, to)),
         Event::Change(Change::LogDeleted {
             partition, broker, ..
-        }) => Some((event::ReplicaId { partition, broker }, 0)),
+        }) => Some((event::PartitionReplica { partition, broker }, 0)),
         _ => None,
     }
 }
@@ -355,7 +355,7 @@ impl Cluster {
                 fired.extend(subject.map(|id| (trigger, id)))
             });
 
-            if let Some((event::ReplicaId { partition, broker }, end)) = new_log_end(&event)
+            if let Some((event::PartitionReplica { partition, broker }, end)) = new_log_end(&event)
                 && let Some(&host) = self.config.partitions[partition]
                     .hosts
                     .iter()

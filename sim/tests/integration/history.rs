@@ -9,7 +9,7 @@ use isrlab_protocol::{Acks, History, Offset, ProduceError, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    PartitionIndex, PartitionStatus, RecordEvent, Removal, ReplicaId, Span, Stream,
+    PartitionIndex, PartitionReplica, PartitionStatus, RecordEvent, Removal, Span, Stream,
 };
 use isrlab_sim::history::*;
 
@@ -26,8 +26,8 @@ struct Script {
     leader: i32,
 }
 
-fn replica(broker: i32) -> ReplicaId {
-    ReplicaId {
+fn replica(broker: i32) -> PartitionReplica {
+    PartitionReplica {
         partition: PartitionIndex(0),
         broker,
     }

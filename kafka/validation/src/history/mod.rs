@@ -22,7 +22,8 @@ use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
-    PartitionIndex, PartitionStatus, RecordEvent, Removal, ReplicaId, Span, Stream, Truncation,
+    PartitionIndex, PartitionReplica, PartitionStatus, RecordEvent, Removal, Span, Stream,
+    Truncation,
 };
 use isrlab_sim::history::{CheckerConfig, Findings, HistoryChecker, Recovery};
 use isrlab_sim::spec::{FaultEffect, ManualElection, OperatorCommand};
@@ -865,8 +866,8 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    fn replica(&self, broker: i32) -> ReplicaId {
-        ReplicaId {
+    fn replica(&self, broker: i32) -> PartitionReplica {
+        PartitionReplica {
             partition: self.partition,
             broker,
         }

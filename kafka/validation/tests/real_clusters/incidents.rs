@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use isrlab_logs::{Author, IsrMove, Logs, NO_LEADER};
+use isrlab_logs::{Author, Logs, MembershipChange, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::recording::RecordedEvent;
@@ -336,7 +336,7 @@ fn only_brokers_with_an_injected_fault_left_an_isr() {
             .filter(|change| change.status.is_applied());
         let removals = applied
             .flat_map(|change| change.replicas())
-            .filter(|&(_, direction)| direction == IsrMove::Left);
+            .filter(|&(_, direction)| direction == MembershipChange::Left);
         let expected = match recording.name.as_str() {
             _ if recording.observed.events.unwrap().is_empty() => vec![],
             "rolling-restart" | "all-killed" | "controller-paused-10s" => continue,

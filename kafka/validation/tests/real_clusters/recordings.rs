@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use isrlab_logs::{Author, IsrMove};
+use isrlab_logs::{Author, MembershipChange};
 use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, PredictionRow};
 use isrlab_validation::recording::{RecordedEvent, Recording, Startup};
@@ -438,8 +438,8 @@ fn the_controller_removes_the_old_replicas_of_a_reassignment() {
         .changes;
     let authors = changes.iter().map(|change| {
         [
-            change.author_of(IsrMove::Joined),
-            change.author_of(IsrMove::Left),
+            change.author_of(MembershipChange::Joined),
+            change.author_of(MembershipChange::Left),
         ]
     });
     assert_eq!(

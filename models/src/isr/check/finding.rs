@@ -2,7 +2,7 @@
 //!
 //! A property is a counter with a limit. Its *bound* is its largest value in any run, and a *witness* is a run
 //! that reaches the bound. A [`Finding`] has both. This file converts it into the types that all checks share: a
-//! [`PropertyReport`] and a [`PropertyResult`].
+//! [`PropertyReport`] and a [`ModelCell`].
 
 use std::sync::{Arc, LazyLock};
 
@@ -12,7 +12,7 @@ use itertools::Itertools;
 
 use crate::check::expected::rows;
 use crate::check::{
-    CellSource, CheckRequest, ExpectedMatch, FamilyResults, PropertyResult, Situation,
+    CellSource, CheckRequest, ModelCell, ModelCheckResults, Situation, SnapshotComparison,
 };
 use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
@@ -102,7 +102,7 @@ impl Finding {
         self.counter.name_in(&self.setting)
     }
 
-    /// Returns [`PropertyResult::excuse`].
+    /// Returns [`ModelCell::excuse`].
     pub(super) fn excuse(&self, request: &CheckRequest) -> Option<&'static str> {
         if self.verdict != Verdict::Violated && !self.is_unconfirmed {
             return None;
@@ -174,7 +174,7 @@ impl Finding {
         }
     }
 
-    /// Returns [`PropertyResult::value`] and [`PropertyResult::unit`].
+    /// Returns [`ModelCell::value`] and [`ModelCell::unit`].
     fn value_and_unit(&self) -> (Option<String>, Option<&'static str>) {
         let (unit, factor) = match self.counter.limit {
             Limit::FiniteRemovals => ("removals", 1),
@@ -189,20 +189,20 @@ impl Finding {
     }
 
     /// Compares the finding with its row in `models/expected/isr.csv`.
-    fn compare(&self) -> ExpectedMatch {
+    fn compare(&self) -> SnapshotComparison {
         let title = self.setting.to_string();
         let Some(row) = EXPECTED
             .iter()
             .find(|row| row.model == title && row.property == self.name())
         else {
-            return ExpectedMatch::Changed("there is no documented result".to_owned());
+            return SnapshotComparison::Changed("there is no documented result".to_owned());
         };
 
         let (value, unit) = self.value_and_unit();
         let bound = value.as_deref().into_iter().chain(unit).join(" ");
         // A search that ends early has a violation without its bound.
         if row.verdict == self.verdict && (row.bound == bound || self.bound.is_none()) {
-            return ExpectedMatch::AsExpected;
+            return SnapshotComparison::AsExpected;
         }
 
         let describe = |verdict: Verdict, bound: &str| match bound {
@@ -211,24 +211,24 @@ impl Finding {
         };
         let expected = describe(row.verdict, &row.bound);
         let actual = describe(self.verdict, &bound);
-        ExpectedMatch::Changed(format!("expected {expected}, got {actual}"))
+        SnapshotComparison::Changed(format!("expected {expected}, got {actual}"))
     }
 
-    /// Returns the finding's entry of [`FamilyResults::matrix`]. The report of its search must be the next one in
+    /// Returns the finding's entry of [`ModelCheckResults::matrix`]. The report of its search must be the next one in
     /// `results`.
     pub(super) fn cell(
         &self,
         property: &PropertyReport,
         request: &CheckRequest,
-        results: &FamilyResults,
-    ) -> PropertyResult {
+        results: &ModelCheckResults,
+    ) -> ModelCell {
         let setting = &self.setting;
         let counter = self.counter;
         let (value, unit) = self.value_and_unit();
         let comparison = match self.verdict {
-            Verdict::Inconclusive => ExpectedMatch::Unfinished,
+            Verdict::Inconclusive => SnapshotComparison::Unfinished,
             _ if results.survey => self.compare(),
-            _ => ExpectedMatch::NotInTable,
+            _ => SnapshotComparison::NotInTable,
         };
 
         // Where any bound would do, the Explorer tests the exact one, or one that the cycle exceeds.
@@ -253,12 +253,12 @@ impl Finding {
             model: setting.to_string(),
             report: results.reports.len(),
         };
-        PropertyResult {
+        ModelCell {
             excuse: self.excuse(request),
             is_unconfirmed: self.is_unconfirmed,
             value,
             unit,
-            ..PropertyResult::new(
+            ..ModelCell::new(
                 source,
                 property,
                 comparison,

@@ -31,7 +31,7 @@ use super::custom::coverage::RuleCoverage;
 use super::custom::invariant::OWN_FOR_BROKER_2;
 use super::properties;
 use super::setting::{Behaviour, InitialStates, Setting};
-use crate::check::{CheckRequest, FamilyResults, ModelFamily, Models, SearchRunner};
+use crate::check::{CheckRequest, ModelCheckResults, ModelFamily, Models, SearchRunner};
 use crate::error::CheckError;
 use crate::parameter::ModelParameter;
 
@@ -117,7 +117,7 @@ pub static CHECK: ModelFamily = ModelFamily {
 /// Runs all searches that the request selects, and fills in `results`.
 fn search_all(
     search: &mut SearchRunner<'_>,
-    results: &mut FamilyResults,
+    results: &mut ModelCheckResults,
 ) -> Result<(), CheckError> {
     let request = search.request;
     let CheckRequest { values, limits, .. } = request;
@@ -189,7 +189,7 @@ fn search_all(
 fn add_untested_comparisons(
     coverage: &[Arc<RuleCoverage>],
     tasks: &[Task],
-    results: &mut FamilyResults,
+    results: &mut ModelCheckResults,
 ) {
     for rule in coverage {
         let is_partial = tasks
@@ -218,7 +218,7 @@ fn selected_counters(request: &CheckRequest) -> Vec<&'static Counter> {
 fn add_cells(
     tasks: Vec<Task>,
     request: &CheckRequest,
-    results: &mut FamilyResults,
+    results: &mut ModelCheckResults,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     for task in tasks {

@@ -289,7 +289,7 @@ impl<'a> SearchPlan<'a> {
             if !is_skipped && !self.counters_of(task).is_empty() {
                 due.push(index);
             } else if let Some(report) = &mut self.tasks[index].report {
-                // Unlike a limit, this reason does not make the check incomplete: see `FamilyResults::reached_limit`.
+                // Unlike a limit, this reason does not make the check incomplete: see `ModelCheckResults::reached_limit`.
                 report.stopped = Some(StopReason::Found);
             }
         }

@@ -16,7 +16,7 @@ use itertools::{Itertools, chain};
 use super::plan::Task;
 use super::table::clusters;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
-use crate::check::{FamilyResults, ProfileResult};
+use crate::check::{ModelCheckResults, ProfileResult};
 use crate::isr::counter::Counter;
 use crate::isr::properties::{
     self, COMMITS_RESUME, EARLIER_COMMITS, LIVENESS, LIVENESS_ADVICE, REJOINS_ISR, STAYS_IN_ISR,
@@ -61,7 +61,7 @@ pub(super) fn origin(setting: &Setting) -> &'static str {
 
 /// Returns the result of a built-in property under a built-in rule; `None` if that was not checked.
 fn result_of<'a>(
-    results: &'a FamilyResults,
+    results: &'a ModelCheckResults,
     counter: &Counter,
     rule: IsrProfile,
 ) -> Option<&'a ProfileResult> {
@@ -75,7 +75,7 @@ fn result_of<'a>(
 }
 
 /// Puts the main results in front of the summary, the most important first.
-pub(super) fn summarize(results: &mut FamilyResults) {
+pub(super) fn summarize(results: &mut ModelCheckResults) {
     let mut lines = Vec::new();
     let mut violating = profiles_with(results, Verdict::Violated);
     // A survey that fails must name each violation.
@@ -112,7 +112,7 @@ pub(super) fn summarize(results: &mut FamilyResults) {
 }
 
 /// Compares the ticket's fix with the released one and the old rule; `None` unless the searches have shown all of that.
-fn compare_fixes(results: &FamilyResults) -> Option<[String; 2]> {
+fn compare_fixes(results: &ModelCheckResults) -> Option<[String; 2]> {
     let has = |counter, rule: IsrProfile, verdict| {
         result_of(results, counter, rule).filter(|result| result.verdict == verdict)
     };
@@ -134,7 +134,7 @@ fn compare_fixes(results: &FamilyResults) -> Option<[String; 2]> {
 }
 
 /// Says which guarantees have a violation that no run of real followers shows, or a bound that needs a rate.
-fn unconfirmed(results: &FamilyResults) -> impl Iterator<Item = String> {
+fn unconfirmed(results: &ModelCheckResults) -> impl Iterator<Item = String> {
     results.unconfirmed().map(|cell| {
         let is_about = |counter: &Counter| cell.property == counter.info.name;
 
@@ -166,7 +166,7 @@ fn unconfirmed(results: &FamilyResults) -> impl Iterator<Item = String> {
 }
 
 /// Says what can go wrong under a rule: the harm of the first guarantee that it violates. The table has the others.
-fn failure(results: &FamilyResults, rule: &str) -> Option<String> {
+fn failure(results: &ModelCheckResults, rule: &str) -> Option<String> {
     let violated = enforced(results).find(|row| {
         row.promising_profiles_with(Verdict::Violated)
             .contains(&rule)
@@ -272,7 +272,7 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
 }
 
 /// Defines the terms and the profiles of the results, and says what was searched.
-pub(super) fn describe_settings(settings: &[Setting], results: &mut FamilyResults) {
+pub(super) fn describe_settings(settings: &[Setting], results: &mut ModelCheckResults) {
     results.terms = vec![ISR.to_owned()];
     results.terms.extend(for_each_subject(settings, terms_of));
     if results.survey {

@@ -41,7 +41,7 @@ pub(super) struct Table<'a> {
     pub request: &'a CheckRequest,
     /// The selected settings, without those that only confirm a violation.
     pub settings: &'a [Setting],
-    /// The finding of each cell, in the order of [`FamilyResults::matrix`](crate::check::FamilyResults::matrix).
+    /// The finding of each cell, in the order of [`ModelCheckResults::matrix`](crate::check::ModelCheckResults::matrix).
     pub findings: &'a [Finding],
 }
 

@@ -23,7 +23,7 @@ const UNMERGED_ROWS_MAX: usize = 8;
 const BROKERS_MAX: usize = 4;
 
 /// An episode in which its partition was unavailable, with its context.
-struct UnavailableEpisode<'a> {
+struct OutageEpisode<'a> {
     run: &'a RunDetails,
     incident: &'a Incident,
     episode: &'a Episode,
@@ -43,7 +43,7 @@ pub(crate) fn longest_outage(
         for incident in &run.incidents {
             for episode in &incident.episodes {
                 if episode.impact.unavailable_ns > 0 {
-                    outages.push(UnavailableEpisode {
+                    outages.push(OutageEpisode {
                         run,
                         incident,
                         episode,
@@ -52,7 +52,7 @@ pub(crate) fn longest_outage(
             }
         }
     }
-    let UnavailableEpisode {
+    let OutageEpisode {
         run,
         incident,
         episode,

@@ -21,7 +21,7 @@ use isrlab_scenarios::file::{Expect, ScenarioFile};
 use isrlab_sim::spec::invariant::InvariantSpec;
 use oracle::Oracle;
 pub use oracle::checks;
-use search::{SeedQuorum, ShrinkState};
+use search::{SeedsRequired, ShrinkState};
 use serde::Serialize;
 
 pub use crate::execution::fuzz_results::SeedCount;

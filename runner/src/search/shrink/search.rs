@@ -1,7 +1,7 @@
 //! Holds the best scenario so far, and decides whether a candidate replaces it.
 //!
 //! A *candidate* is the best scenario with one edit. It must fail with its own seed. Its *score* is the number of
-//! other seeds with which it fails too. A [`SeedQuorum`] sets the lowest score that is accepted, so that shrinking does
+//! other seeds with which it fails too. A [`SeedsRequired`] sets the lowest score that is accepted, so that shrinking does
 //! not turn a reliable failure into one that needs lucky timing.
 
 use std::collections::{BTreeSet, HashSet};
@@ -24,7 +24,7 @@ const LAST_RUNS_MAX: usize = 300;
 
 /// With how many of the other seeds a candidate must fail.
 #[derive(Clone, Copy)]
-pub(crate) enum SeedQuorum {
+pub(crate) enum SeedsRequired {
     /// Most seeds must fail, if they do for the best scenario. A smaller scenario is worth a few seeds.
     Majority,
     /// As many seeds must fail as for the best scenario. This keeps times away from the edge of a race.
@@ -124,7 +124,7 @@ impl<'a> ShrinkState<'a> {
     /// Returns whether the edit was kept.
     pub(crate) fn attempt_with(
         &mut self,
-        margin: SeedQuorum,
+        seeds_required: SeedsRequired,
         edit: impl FnOnce(&mut ScenarioFile),
     ) -> bool {
         if self.is_exhausted() {
@@ -148,7 +148,7 @@ impl<'a> ShrinkState<'a> {
         let Ok(candidate) = self.best.with_file(file) else {
             return false;
         };
-        let Some(score) = self.score_of(&candidate, margin) else {
+        let Some(score) = self.score_of(&candidate, seeds_required) else {
             return false;
         };
 
@@ -158,9 +158,9 @@ impl<'a> ShrinkState<'a> {
         true
     }
 
-    /// Tries an edit with the usual margin, [`SeedQuorum::Majority`].
+    /// Tries an edit with the usual requirement, [`SeedsRequired::Majority`].
     pub(crate) fn attempt(&mut self, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
-        self.attempt_with(SeedQuorum::Majority, edit)
+        self.attempt_with(SeedsRequired::Majority, edit)
     }
 
     /// Like [`ShrinkState::attempt`], for an edit that changes the random numbers. Their streams depend on
@@ -204,15 +204,15 @@ impl<'a> ShrinkState<'a> {
         length
     }
 
-    /// Returns the score of a candidate; `None` if it does not fail, or misses the margin.
-    fn score_of(&mut self, candidate: &Scenario, margin: SeedQuorum) -> Option<usize> {
+    /// Returns the score of a candidate; `None` if it does not fail, or fails with too few seeds.
+    fn score_of(&mut self, candidate: &Scenario, seeds_required: SeedsRequired) -> Option<usize> {
         let mut score = SEARCH_SEEDS.count();
         let majority = score / 2 + 1;
-        let required = match margin {
-            SeedQuorum::Majority if self.score >= majority => majority,
-            SeedQuorum::Majority => 0,
-            SeedQuorum::Same => self.score,
-            SeedQuorum::Wider => self.score + 1,
+        let required = match seeds_required {
+            SeedsRequired::Majority if self.score >= majority => majority,
+            SeedsRequired::Majority => 0,
+            SeedsRequired::Same => self.score,
+            SeedsRequired::Wider => self.score + 1,
         };
         if score < required || !(self.fails)(candidate, candidate.seed()) {
             return None;

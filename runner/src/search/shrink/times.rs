@@ -7,7 +7,7 @@ use isrlab_scenarios::file::{Fault, ScenarioFile};
 use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
 
-use super::{SeedQuorum, ShrinkState};
+use super::{SeedsRequired, ShrinkState};
 
 /// Round times are multiples of these, the roundest first.
 const UNITS_MS: [u64; 6] = [10_000, 5_000, 1_000, 100, 10, 1];
@@ -44,7 +44,7 @@ pub(crate) fn cut(search: &mut ShrinkState<'_>) {
         if duration == current || duration >= current + unit {
             return;
         }
-        if search.attempt_with(SeedQuorum::Same, |file| file.duration = duration.into()) {
+        if search.attempt_with(SeedsRequired::Same, |file| file.duration = duration.into()) {
             return;
         }
     }
@@ -68,7 +68,7 @@ pub(crate) fn end_earlier(search: &mut ShrinkState<'_>) {
             let halfway = (previous + step) / 2;
             let length = SimDuration::from_millis((halfway - start).as_millis());
             let shorten = |file: &mut ScenarioFile| file.faults[index].set_length(length);
-            if length > SimDuration::ZERO && search.attempt_with(SeedQuorum::Same, shorten) {
+            if length > SimDuration::ZERO && search.attempt_with(SeedsRequired::Same, shorten) {
                 break;
             }
         }
@@ -90,7 +90,7 @@ fn round_step(search: &mut ShrinkState<'_>, index: usize) -> bool {
     let next = steps.get(index + 1);
 
     for target in better_times(search.file(), previous, step) {
-        if search.attempt_with(SeedQuorum::Same, |file| shift(file, step, target)) {
+        if search.attempt_with(SeedsRequired::Same, |file| shift(file, step, target)) {
             return true;
         }
 
@@ -100,7 +100,7 @@ fn round_step(search: &mut ShrinkState<'_>, index: usize) -> bool {
                 fault.map_times(|time| if time == step { target } else { time });
             }
         };
-        if keeps_order && search.attempt_with(SeedQuorum::Same, move_alone) {
+        if keeps_order && search.attempt_with(SeedsRequired::Same, move_alone) {
             return true;
         }
     }
@@ -173,7 +173,7 @@ fn round_key(search: &mut ShrinkState<'_>, key: Key, units_ms: &[u64]) {
             .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit]);
 
         for rounded in candidates {
-            let is_accepted = search.attempt_with(SeedQuorum::Same, |file| {
+            let is_accepted = search.attempt_with(SeedsRequired::Same, |file| {
                 if let Some(value) = key(&mut file.faults[index]) {
                     *value = rounded;
                 }
@@ -191,7 +191,7 @@ pub(crate) fn widen(search: &mut ShrinkState<'_>) {
         for unit in units(search.file()).into_iter().take(WIDENING_UNITS) {
             if !search.is_exhausted() {
                 let step = steps(search.file())[index];
-                search.attempt_with(SeedQuorum::Wider, |file| shift(file, step, step + unit));
+                search.attempt_with(SeedsRequired::Wider, |file| shift(file, step, step + unit));
             }
         }
     }

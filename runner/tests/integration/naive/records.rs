@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
-    Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex, RecordEvent,
-    ReplicaId, Span, Stream,
+    Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex,
+    PartitionReplica, RecordEvent, Span, Stream,
 };
 use isrlab_sim::history::*;
 use isrlab_sim::spec::ClusterSpec;
@@ -82,8 +82,8 @@ fn positions(partition: PartitionIndex, span: Span) -> impl Iterator<Item = Posi
     (span.start..span.end).map(move |offset| (partition, span.stint, offset))
 }
 
-fn replica(partition: PartitionIndex, broker: i32) -> ReplicaId {
-    ReplicaId { partition, broker }
+fn replica(partition: PartitionIndex, broker: i32) -> PartitionReplica {
+    PartitionReplica { partition, broker }
 }
 
 impl NaiveChecker {
@@ -267,7 +267,7 @@ impl NaiveChecker {
             && !self.discarded.contains(id)
     }
 
-    fn lead(&mut self, at: SimTime, replica: ReplicaId, epoch: i32) {
+    fn lead(&mut self, at: SimTime, replica: PartitionReplica, epoch: i32) {
         let latest = &mut self.latest[replica.partition];
         if epoch >= latest.1 {
             *latest = (replica.broker, epoch, None);
@@ -275,7 +275,7 @@ impl NaiveChecker {
         self.find_lost(at, self.uncommitted.clone());
     }
 
-    fn log(&mut self, replica: ReplicaId) -> &mut Vec<Position> {
+    fn log(&mut self, replica: PartitionReplica) -> &mut Vec<Position> {
         self.logs
             .entry((replica.partition, replica.broker))
             .or_default()

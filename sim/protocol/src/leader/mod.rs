@@ -31,7 +31,7 @@ mod tests;
 pub use settings::LeaderSettings;
 
 use crate::follower_state::{FetchObservation, FollowerState, FollowerTimers};
-use crate::membership::{EpochStart, FollowerView, JoinView};
+use crate::membership::{ElectionKind, FollowerView, JoinView};
 use crate::produce::{Acks, ProduceError};
 use crate::profile::HighWatermarkOnFetch;
 use crate::replica_set::ReplicaSet;
@@ -355,12 +355,12 @@ impl<const R: usize> PartitionLeader<R> {
     /// The high watermark can rise, because the leader may be the only member.
     pub fn become_leader(&mut self, settings: &LeaderSettings, isr: ReplicaSet, now: TimeMs) {
         let election = if self.leading {
-            EpochStart::SameLeader
+            ElectionKind::SameLeader
         } else {
-            EpochStart::NewLeader
+            ElectionKind::NewLeader
         };
         self.leading = true;
-        if election == EpochStart::NewLeader {
+        if election == ElectionKind::NewLeader {
             self.timers = [FollowerTimers::started(now); R];
             self.rule_states = None;
         }

@@ -22,7 +22,7 @@ pub use join::JoinRule;
 pub(crate) use join::JoinView;
 pub use out_of_sync::LagLimits;
 pub(crate) use out_of_sync::OutOfSyncRule;
-pub(crate) use reset::EpochStart;
+pub(crate) use reset::ElectionKind;
 pub use reset::NewLeaderReset;
 
 use super::types::TimeMs;

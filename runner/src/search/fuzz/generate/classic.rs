@@ -16,7 +16,7 @@ use isrlab_sim::spec::{self, ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
 use serde::Deserialize;
 
-use super::{FuzzTarget, Generator};
+use super::{FaultContext, Generator};
 use crate::execution::panic::catch_panic;
 use crate::simulate;
 
@@ -144,11 +144,11 @@ impl Generator {
         // No classic run is shorter than the one without a fault.
         let length = self.duration(&[], self.template.partition_packets, &spec);
         let aims = aims(&spec, &Sends::of(&spec, length, seed, keep_going));
-        let target = self.target(&spec, None);
+        let context = self.fault_context(&spec, None);
 
         list.sequence
             .into_iter()
-            .map(|definition| self.sequence(definition, &aims, &target, seed))
+            .map(|definition| self.sequence(definition, &aims, &context, seed))
             .collect()
     }
 
@@ -157,17 +157,17 @@ impl Generator {
         &self,
         definition: Definition,
         aims: &[Aim<'_>],
-        target: &FuzzTarget<'_>,
+        context: &FaultContext<'_>,
         seed: u64,
     ) -> Result<Sequence, LoadError> {
         let Definition { name, steps } = definition;
-        let spec = target.spec;
+        let spec = context.spec;
         let mut scenarios: Vec<Scenario> = Vec::new();
         let mut aimed = Vec::new();
         let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
 
         for aim in aims {
-            let faults = match self.faults_of(&steps, aim, target) {
+            let faults = match self.faults_of(&steps, aim, context) {
                 // No node has the roles of the steps.
                 Ok(faults) if faults.is_empty() && !steps.is_empty() => continue,
                 Ok(faults) => faults,
@@ -212,11 +212,11 @@ impl Generator {
         &self,
         steps: &[ClassicFault],
         aim: &Aim<'_>,
-        target: &FuzzTarget<'_>,
+        context: &FaultContext<'_>,
     ) -> Result<Vec<Fault>, Obstacle> {
-        let spec = target.spec;
+        let spec = context.spec;
         let window = self.template.duration.0;
-        let longest = SimDuration::from_millis(target.length_max_ms);
+        let longest = SimDuration::from_millis(context.length_max_ms);
         let mut at = aim.start;
         let mut faults: Vec<Fault> = Vec::new();
         // The number of random faults that would have the same effect.
@@ -269,7 +269,7 @@ impl Generator {
                     None => Obstacle::DefaultLengthMax,
                 });
             }
-            if !added.iter().all(|fault| target.allows(fault, &faults)) {
+            if !added.iter().all(|fault| context.allows(fault, &faults)) {
                 return Err(Obstacle::Unsafe);
             }
             faults.extend(added);

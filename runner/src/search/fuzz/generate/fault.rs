@@ -1,6 +1,6 @@
 //! Draws single faults for a cluster.
 //!
-//! The caller chooses the kind and the time. [`FuzzTarget::draw`] then draws a *victim*, which is a partition and one
+//! The caller chooses the kind and the time. [`FaultContext::draw`] then draws a *victim*, which is a partition and one
 //! of its brokers, and the keys that the kind needs. With `fuzz.safe`, it rejects a fault after which Kafka would no
 //! longer promise to keep every record.
 //!
@@ -55,7 +55,7 @@ pub(crate) fn jitter_median(random: &mut FuzzRandom) -> NonZeroDuration {
 }
 
 /// The cluster that gets the faults, and their limits.
-pub(crate) struct FuzzTarget<'a> {
+pub(crate) struct FaultContext<'a> {
     pub spec: &'a ClusterSpec,
     /// The visit that a mutation continues from. Most new faults aim at its partition, and many at its replica.
     pub focus: Option<Visit>,
@@ -83,7 +83,7 @@ struct Victim<'a> {
     broker: BrokerRef,
 }
 
-impl FuzzTarget<'_> {
+impl FaultContext<'_> {
     /// Draws a fault without a name. Returns `None` if the cluster cannot have one of this
     /// kind beside the `others`.
     pub(crate) fn draw(

@@ -16,7 +16,7 @@ mod fault;
 mod random;
 
 pub(crate) use classic::Sequence;
-use fault::{FuzzTarget, weight};
+use fault::{FaultContext, weight};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
 use isrlab_scenarios::file::{
@@ -221,13 +221,13 @@ impl Generator {
         }
 
         let spec = self.cluster_of(&file, parent.map(|(parent, _)| parent))?;
-        let target = self.target(&spec, parent.map(|(_, visit)| visit));
+        let context = self.fault_context(&spec, parent.map(|(_, visit)| visit));
 
         let faults_max = self.faults_max();
         let (start_ms, new_fault_count) = match parent {
             Some((_, visit)) => {
                 let at = SimTime::from_nanos(visit.at_ns);
-                rewind(&mut faults, at, &target, random);
+                rewind(&mut faults, at, &context, random);
                 // A fault just before the state can catch the messages of its step.
                 let start_ms = at.as_millis() + random.pick(&[0, 1]);
                 // Half of the mutations continue without a gap.
@@ -242,7 +242,7 @@ impl Generator {
         };
 
         let count = faults_max.min(faults.len() + new_fault_count);
-        self.add_faults(&mut faults, count, start_ms, &kinds, &target, random);
+        self.add_faults(&mut faults, count, start_ms, &kinds, &context, random);
         for (number, fault) in (1..).zip(&mut faults) {
             fault.name = format!("{}-{number}", fault.kind.name());
         }
@@ -314,8 +314,8 @@ impl Generator {
     }
 
     /// Combines a cluster with the limits of its faults. `focus` is the visit that a mutation continues from.
-    fn target<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> FuzzTarget<'a> {
-        FuzzTarget {
+    fn fault_context<'a>(&self, spec: &'a ClusterSpec, focus: Option<Visit>) -> FaultContext<'a> {
+        FaultContext {
             spec,
             focus,
             is_safe: self.is_safe(),
@@ -436,7 +436,7 @@ impl Generator {
         count: usize,
         start_ms: u64,
         kinds: &[FaultKind],
-        target: &FuzzTarget<'_>,
+        context: &FaultContext<'_>,
         random: &mut FuzzRandom,
     ) {
         let window_ms = self.window_ms(faults, start_ms);
@@ -445,7 +445,7 @@ impl Generator {
         let mut at_ms = start_ms;
         for _ in faults.len()..count {
             let kind = random.pick(kinds);
-            let drawn = target.draw(kind, at_ms, faults, random);
+            let drawn = context.draw(kind, at_ms, faults, random);
             if let Some(fault) = drawn
                 && at_ms < window_ms
             {
@@ -509,7 +509,7 @@ fn needs_reader(kind: &FaultKind) -> bool {
 fn rewind(
     faults: &mut Vec<Fault>,
     time: SimTime,
-    target: &FuzzTarget<'_>,
+    context: &FaultContext<'_>,
     random: &mut FuzzRandom,
 ) {
     faults.retain(|fault| fault.at.time() <= time);
@@ -524,8 +524,8 @@ fn rewind(
         if let Some(length) = length.filter(|length| length.0 > elapsed)
             && random.one_in(2)
         {
-            let longest = SimDuration::from_millis(target.length_max_ms);
-            length.0 = (elapsed + target.length(random).0).min(longest);
+            let longest = SimDuration::from_millis(context.length_max_ms);
+            length.0 = (elapsed + context.length(random).0).min(longest);
         }
     }
 }
