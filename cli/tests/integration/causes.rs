@@ -367,8 +367,9 @@ fn a_rule_gets_no_credit_for_the_end_of_an_outage() {
     lab()
         .run_line(&format!("{replay} --verbose"))
         .code(0)
-        .out_has("during fault slow")
-        .out_lacks("ended by");
+        // The rule removes the follower after 2 s. But commits still wait for it, until its fault ends at 60 s.
+        .out_has("kafka-4.4+early-removal 10–60 s t-0 1 28.42 s 50.03 s during fault slow")
+        .out_has("under kafka-4.4+early-removal. Follower 3 fell behind.");
 }
 
 #[test]

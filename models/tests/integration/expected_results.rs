@@ -145,7 +145,9 @@ fn each_excuse_is_for_a_violation_that_occurs() {
     }
 }
 
+/// This reads the table, so it runs with the test that compares the table with the models.
 #[test]
+#[ignore = "needs large_models_give_the_expected_results: .ci/full searches"]
 fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
     let violated = |profile: ReplicationProfile| -> BTreeSet<String> {
         let model = format!(

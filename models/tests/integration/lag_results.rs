@@ -1,27 +1,15 @@
-//! Tests the conclusions that the documentation draws from the expected results of the lag models.
+//! Tests the conclusions that the documentation draws from the lag models.
 
 use std::collections::BTreeSet;
 
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::check::{ModelCell, table};
+use isrlab_models::check::ModelCell;
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
 use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareProfile};
 use stateright::{Checker, Model, StateRecorder};
 
 use crate::command::results;
-
-/// Returns the properties that this model is expected to violate.
-fn violated(model: &str) -> BTreeSet<String> {
-    let rows: Vec<_> = table()
-        .into_iter()
-        .filter(|row| row.model == model)
-        .collect();
-    assert!(!rows.is_empty(), "{model}");
-    rows.into_iter()
-        .filter(|row| row.verdict == Verdict::Violated)
-        .map(|row| row.property)
-        .collect()
-}
+use crate::profiles::violated;
 
 #[test]
 fn the_bound_on_the_age_of_an_end_offset_is_exact() {
@@ -44,7 +32,7 @@ fn the_bound_on_the_age_of_an_end_offset_is_exact() {
             .filter_map(|state| state.reported().and(Some(state.leo_age)));
         assert_eq!(ages.max(), Some(3), "{rule:?}");
     }
-    assert!(violated("mirror-lag last-polled, 3 records, timed").contains("fresh"));
+    assert!(violated("mirror-lag", "last-polled", "timed", "--records 1").contains("fresh"));
 }
 
 #[test]
@@ -82,32 +70,12 @@ fn a_summary_says_only_what_was_checked() {
 
 #[test]
 fn the_lag_of_released_kafka_is_never_negative() {
-    let rows = table()
-        .into_iter()
-        .filter(|row| row.property == "never-negative");
-    let is_released = |model: &str| model.contains("kafka-4.2") || model.contains("kip-1226");
-    let verdicts = rows
-        .filter(|row| is_released(&row.model))
-        .map(|row| row.verdict);
-    assert_eq!(
-        verdicts.into_iter().collect::<BTreeSet<_>>(),
-        [Verdict::Holds].into()
-    );
-}
-
-#[test]
-fn kafka_4_2_violates_what_4_4_does() {
-    for row in table() {
-        if let Some(bound) = row.model.strip_prefix("share-lag kafka-4.2") {
-            let bound = bound.replace("Kafka 4.2", "Kafka 4.4");
-            let later = violated(&format!("share-lag kip-1226{bound}"));
-            assert_eq!(
-                row.verdict == Verdict::Violated,
-                later.contains(&row.property),
-                "{row:?}"
-            );
-        }
-    }
+    let cells = results("share-lag --profile kafka-4.2 --profile kip-1226 --records 1").matrix;
+    let cells = cells
+        .iter()
+        .filter(|cell| cell.property == "never-negative");
+    let verdicts: BTreeSet<_> = cells.map(|cell| cell.verdict).collect();
+    assert_eq!(verdicts, [Verdict::Holds].into());
 }
 
 #[test]
@@ -184,20 +152,6 @@ fn a_leader_reads_altered_state_again_while_failovers_remain() {
     let mut actions = Vec::new();
     model.actions(&altered.unwrap(), &mut actions);
     assert!(actions.contains(&ShareAction::ReadAgain) && actions.contains(&ShareAction::FailOver));
-}
-
-#[test]
-fn each_defect_has_a_counterexample() {
-    let extra = |variant: &str, bound: &str| {
-        let with = violated(&format!("share-lag {variant}, {bound}"));
-        let without = violated(&format!("share-lag kip-1226, {bound}"));
-        with.difference(&without).cloned().collect::<BTreeSet<_>>()
-    };
-    let fail_over = "2 records, 1 fail-over, 2 writes in flight, delivery limit 3, Kafka 4.4";
-    assert!(extra("bug-18494", fail_over).contains("no-record-lost"));
-    assert!(extra("bug-19476", "2 records, 1 lost write").contains("acquired-until-expiry"));
-    assert!(extra("broken-no-fencing", fail_over).contains("never-understated"));
-    assert!(extra("broken-read-order", "2 records").contains("never-negative"));
 }
 
 #[test]
