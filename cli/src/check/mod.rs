@@ -339,7 +339,7 @@ fn save(results: &ModelCheckResults, file: &Path) -> Result<PathBuf, RunError> {
     let refused = |reason: &str| RunError::refused(format!("--save: {reason}"));
     let mut runs = results
         .selected_cells()
-        .filter_map(|cell| Some((cell.rank(), results.scenario(cell).transpose()?)));
+        .filter_map(|cell| Some((results.rank(cell), results.scenario(cell).transpose()?)));
     let (first_rank, first) = runs
         .next()
         .ok_or_else(|| refused("there is no counterexample to the selected properties"))?;

@@ -12,6 +12,7 @@ pub(crate) mod expected;
 mod judged;
 mod results;
 mod search;
+mod search_results;
 pub(crate) mod summary;
 
 use std::sync::Arc;
@@ -27,6 +28,7 @@ pub(crate) use results::CellSource;
 pub use results::{Glossary, ModelCell, ModelCheckResults, ProfileNoun, ProfileResult, Sentence};
 pub use search::SearchProgress;
 pub(crate) use search::SearchRunner;
+pub(crate) use search_results::SearchResults;
 
 use crate::error::CheckError;
 use crate::parameter::{ModelParameter, ParameterValues};
@@ -56,7 +58,7 @@ pub(crate) enum Models {
     /// Builds the models, in the order of the results.
     Listed(fn(&ParameterValues) -> Result<Vec<StateSpace>, CheckError>),
     /// Runs its own searches with stateright, and analyses the models before or after them.
-    Derived(fn(&mut SearchRunner<'_>, &mut ModelCheckResults) -> Result<(), CheckError>),
+    Derived(fn(&mut SearchRunner<'_>, &mut SearchResults) -> Result<(), CheckError>),
 }
 
 /// The input of [`ModelFamily::run`].
@@ -193,28 +195,23 @@ impl ModelFamily {
     ) -> Result<ModelCheckResults, CheckError> {
         let values = &request.values;
         let search = &mut SearchRunner::new(request, on_progress);
-        let mut results = ModelCheckResults {
+        let mut searched = SearchResults {
             check: self.name,
-            about: self.question(values),
-            profile_noun: ProfileNoun::Profile,
-            survey: values.is_survey(),
-            gate: request.gate.clone(),
-            ..ModelCheckResults::default()
+            ..SearchResults::default()
         };
-
         match self.models {
-            Models::Derived(derive_and_search) => derive_and_search(search, &mut results)?,
+            Models::Derived(derive_and_search) => derive_and_search(search, &mut searched)?,
             Models::Listed(models) => {
                 let spaces = models(values).map_err(|error| values.restore_argument(error))?;
                 let table = table();
                 request.validate_for(self.name, &spaces, &table)?;
-                results.add(&spaces, search.run(&spaces, &table), request);
-                results.sentences = summary::sentences(&results);
+                searched.add(&spaces, search.run(&spaces, &table), request);
+                searched.sentences = summary::sentences(&searched, request);
             }
         }
+        search.finish(&searched.reports);
 
-        search.finish(&results.reports);
-        results.finish(request);
+        let mut results = ModelCheckResults::finish(searched, self.question(values), request);
         if !request.stops_at_counterexample {
             self.write_summary(request, &mut results);
         }

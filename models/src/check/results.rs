@@ -27,12 +27,11 @@
 //!
 //! [`ModelFamily::run`](super::ModelFamily::run) builds the results in three steps:
 //!
-//! 1. The check searches its models, adds their reports and cells, and groups the cells into sentences.
-//! 2. [`ModelCheckResults::finish`] judges them by the user's request. Until then, each `kind` is the model's own, and
-//!    [`ModelCell::fails`], [`Sentence::allowed`] and [`ModelCheckResults::selected`] have no meaning.
+//! 1. The check searches its models, and collects their reports, cells and sentences in [`SearchResults`].
+//! 2. [`ModelCheckResults::finish`] judges those by the user's request.
 //! 3. The check writes the summary from the judged results.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
@@ -41,8 +40,8 @@ use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status, S
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::expected::{SnapshotComparison, compare, table};
-use super::{CheckRequest, Judged, Situation, StateSpace};
+use super::expected::SnapshotComparison;
+use super::{CheckRequest, Judged, SearchResults};
 use crate::replay::ReplayError;
 
 /// The evidence of a cell with [`ModelCell::is_unconfirmed`].
@@ -151,8 +150,6 @@ pub struct ModelCell {
     pub kind: PropertyKind,
     /// The result of the search, whether or not it was expected.
     pub verdict: Verdict,
-    /// Whether this result fails the check. It is set once all searches have ended.
-    pub fails: bool,
     /// Whether the search found a violation that a real cluster may not have, or a bound that it may exceed.
     /// The verdict is then `Inconclusive`.
     #[serde(rename = "unconfirmed")]
@@ -167,7 +164,7 @@ pub struct ModelCell {
     pub comparison: SnapshotComparison,
     /// The listed reason for this violation, if it is excused.
     pub excuse: Option<&'static str>,
-    /// Whether a survey expects this violation. It is set once all searches have ended.
+    /// Whether a survey expects this violation.
     #[serde(skip)]
     pub(crate) is_expected: bool,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
@@ -183,7 +180,7 @@ pub struct ModelCell {
 }
 
 /// Implements [`ModelCheckResults::scenario`], given the cell's counterexample.
-type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayError>>;
+pub(super) type ToScenario = Box<dyn Fn(Option<&Trace>) -> Result<Option<String>, ReplayError>>;
 
 /// The search that a cell comes from. Each field becomes the field of [`ModelCell`] with the same name.
 pub(crate) struct CellSource {
@@ -194,20 +191,9 @@ pub(crate) struct CellSource {
 }
 
 impl ModelCell {
-    /// Returns a key that sorts failures first, then unconfirmed guarantees, other violations and other guarantees.
-    pub fn rank(&self) -> impl Ord + use<> {
-        let is_guarantee = self.kind == PropertyKind::Guarantee;
-        // `false` sorts first.
-        (
-            !self.fails,
-            !(self.is_unconfirmed && is_guarantee),
-            self.verdict != Verdict::Violated,
-            !is_guarantee,
-        )
-    }
-
-    /// Returns a cell without an excuse or an exact bound. [`ModelCheckResults::finish`] judges it.
+    /// Returns a cell without an excuse or an exact bound.
     pub(crate) fn new(
+        request: &CheckRequest,
         source: CellSource,
         property: &PropertyReport,
         comparison: SnapshotComparison,
@@ -219,12 +205,11 @@ impl ModelCell {
             condition: source.condition,
             model: source.model,
             property: property.name.clone(),
-            kind: property.kind,
+            kind: request.kind_of(&property.name, property.kind),
             verdict: property.verdict,
-            fails: false,
             is_unconfirmed: false,
             excuse: None,
-            is_expected: false,
+            is_expected: request.expects(&property.name, &comparison),
             value: None,
             counterexample_states: property.counterexample_states(),
             comparison,
@@ -285,6 +270,25 @@ pub struct ProfileResult {
 }
 
 impl Sentence {
+    /// Returns a row without results. `kind` is the model's own, before `--require` and `--strict`.
+    pub(crate) fn new(
+        request: &CheckRequest,
+        property: &str,
+        kind: PropertyKind,
+        sentence: String,
+    ) -> Self {
+        let kind = request.kind_of(property, kind);
+        Sentence {
+            sentence,
+            property: property.to_owned(),
+            kind,
+            allowed: kind == PropertyKind::AllowedLoss
+                || (kind == PropertyKind::Guarantee && request.allows(property)),
+            violation: None,
+            results: Vec::new(),
+        }
+    }
+
     /// Whether no search of this profile has tested the property, under any condition.
     fn is_untested_under(&self, profile: &str) -> bool {
         self.results
@@ -347,96 +351,42 @@ impl ModelCheckResults {
         }
     }
 
-    /// Adds a report for each state space, and compares them with the expected results.
-    pub(crate) fn add(
-        &mut self,
-        spaces: &[StateSpace],
-        reports: Vec<Report>,
+    /// Judges the results of all searches by the user's request. `about` is the question of the check.
+    pub(super) fn finish(
+        searched: SearchResults,
+        about: &'static str,
         request: &CheckRequest,
-    ) {
-        let table = table();
-        let mut seen = BTreeSet::new();
-        for (space, report) in spaces.iter().zip(reports) {
-            let situation = Situation {
-                check: self.check,
-                profile: &space.profile,
-                condition: space.condition.as_deref(),
-            };
-            for property in &report.properties {
-                // A model may be searched a second time with a history in its states, to check one
-                // more property. Keep only the first result of each property.
-                if !seen.insert((&space.profile, report.bound.clone(), property.name.clone())) {
-                    continue;
-                }
-
-                let excuse = match property.verdict {
-                    Verdict::Violated => request.excuse(situation, &property.name),
-                    _ => None,
-                };
-                let replay = Arc::clone(&space.replay);
-                let scenario: ToScenario = Box::new(move |trace| trace.map(&*replay).transpose());
-                let source = CellSource {
-                    profile: space.profile.clone(),
-                    condition: space.condition.clone(),
-                    model: report.model.clone(),
-                    report: self.reports.len(),
-                };
-                self.matrix.push(ModelCell {
-                    when: space.when.clone(),
-                    excuse,
-                    ..ModelCell::new(
-                        source,
-                        property,
-                        compare(&table, &report, property),
-                        Arc::clone(&space.checker),
-                        scenario,
-                    )
-                });
-            }
-
-            self.names_in_summary
-                .insert(space.profile.clone(), space.subject.clone());
-            self.reports.push(report);
-        }
-
-        let definition = |space: &StateSpace| Some((space.profile.clone(), space.about.clone()?));
-        self.profile_definitions = spaces.iter().filter_map(definition).unique().collect();
-        self.searched = self
-            .reports
-            .iter()
-            .map(|report| limits(&report.bound))
-            .unique()
-            .collect();
-    }
-
-    /// Completes the results after the last search. The selection and the gaps depend on the judgement.
-    pub(super) fn finish(&mut self, request: &CheckRequest) {
-        self.judge(request);
-        self.selected = self.select(&request.properties);
-        self.record_gaps();
-    }
-
-    /// Applies the gate and `--strict`: sets the final kinds, which cells fail, and which sentences are allowed.
-    fn judge(&mut self, request: &CheckRequest) {
+    ) -> Self {
         // The rows also have the properties that no selected model can test.
-        let properties = self.sentences.iter().map(|row| (&*row.property, row.kind));
-        self.judged = Judged::of(request, properties);
+        let properties = searched
+            .sentences
+            .iter()
+            .map(|row| (&*row.property, row.kind));
+        let judged = Judged::of(request, properties);
 
-        for cell in &mut self.matrix {
-            cell.kind = request.kind_of(&cell.property, cell.kind);
-            cell.is_expected = request.expects(&cell.property, &cell.comparison);
-        }
-        for index in 0..self.matrix.len() {
-            let cell = &self.matrix[index];
-            let is_judged = self.judged.contains(&cell.property);
-            self.matrix[index].fails = is_judged && self.check_of(cell).status == Status::Violated;
-        }
-
-        for sentence in &mut self.sentences {
-            sentence.kind = request.kind_of(&sentence.property, sentence.kind);
-            sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
-                || (sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property));
-        }
+        let mut results = ModelCheckResults {
+            check: searched.check,
+            about,
+            survey: request.values.is_survey(),
+            summary: searched.warnings,
+            glossaries: searched.glossaries,
+            terms: searched.terms,
+            sentences: searched.sentences,
+            origins: searched.origins,
+            names_in_summary: searched.names_in_summary,
+            profile_definitions: searched.profile_definitions,
+            has_short_gap: searched.has_short_gap,
+            searched: searched.bounds,
+            matrix: searched.matrix,
+            reports: searched.reports,
+            untested: searched.untested,
+            gate: request.gate.clone(),
+            judged,
+            ..ModelCheckResults::default()
+        };
+        results.selected = results.select(&request.properties);
+        results.record_gaps();
+        results
     }
 
     /// Completes [`ModelCheckResults::untested`] and [`ModelCheckResults::unexercised`].
@@ -488,7 +438,7 @@ impl ModelCheckResults {
 
             let mut check = self.check_of(cell);
             if let Some(trace) = self.trace(cell)
-                && cell.fails
+                && self.is_failure(cell)
             {
                 check.evidence += &format!("\n{}", story(trace));
             }
@@ -635,12 +585,29 @@ impl ModelCheckResults {
     /// Whether a cell has a violation that is excused or allowed, and so has the mark `!`.
     pub fn is_warning(&self, cell: &ModelCell) -> bool {
         let is_permitted = cell.excuse.is_some() || self.allows(&cell.property);
-        cell.verdict == Verdict::Violated && is_permitted && !cell.fails
+        cell.verdict == Verdict::Violated && is_permitted && !self.is_failure(cell)
     }
 
-    /// Whether any result fails the check.
+    /// Whether a cell fails the check.
+    pub fn is_failure(&self, cell: &ModelCell) -> bool {
+        self.judged.contains(&cell.property) && self.check_of(cell).status == Status::Violated
+    }
+
+    /// Whether any cell fails the check.
     pub fn fails(&self) -> bool {
-        self.matrix.iter().any(|cell| cell.fails)
+        self.matrix.iter().any(|cell| self.is_failure(cell))
+    }
+
+    /// Returns a key that sorts failures first, then unconfirmed guarantees, other violations and other guarantees.
+    pub fn rank(&self, cell: &ModelCell) -> impl Ord + use<> {
+        let is_guarantee = cell.kind == PropertyKind::Guarantee;
+        // `false` sorts first.
+        (
+            !self.is_failure(cell),
+            !(cell.is_unconfirmed && is_guarantee),
+            cell.verdict != Verdict::Violated,
+            !is_guarantee,
+        )
     }
 
     /// Returns the report of the search that a cell comes from.
@@ -687,7 +654,7 @@ impl ModelCheckResults {
         });
 
         indices
-            .sorted_by_key(|&index| self.matrix[index].rank())
+            .sorted_by_cached_key(|&index| self.rank(&self.matrix[index]))
             .collect()
     }
 

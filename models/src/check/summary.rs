@@ -9,6 +9,7 @@ use isrlab_protocol::properties::Property;
 use itertools::Itertools;
 
 use super::results::{ModelCell, ModelCheckResults, ProfileResult, Sentence, limits};
+use super::{CheckRequest, SearchResults};
 use crate::text::{capitalize, listed};
 
 /// The circumstances of a model without faults.
@@ -25,36 +26,36 @@ const MONOTONE: [&str; 2] = [
 ];
 
 /// Returns a sentence for each property, with lag monotonicity first.
-pub(crate) fn sentences(results: &ModelCheckResults) -> Vec<Sentence> {
+pub(crate) fn sentences(results: &SearchResults, request: &CheckRequest) -> Vec<Sentence> {
     results
         .matrix
         .iter()
         .unique_by(|cell| cell.property.as_str())
         .sorted_by_key(|cell| !MONOTONE.contains(&cell.property.as_str()))
-        .map(|cell| sentence_of(results, cell))
+        .map(|cell| sentence_of(results, cell, request))
         .collect()
 }
 
 /// Returns the row for the property of the cell `first`, with a result for each profile and condition.
-fn sentence_of(results: &ModelCheckResults, first: &ModelCell) -> Sentence {
+fn sentence_of(results: &SearchResults, first: &ModelCell, request: &CheckRequest) -> Sentence {
     let worst_results = results
         .matrix
         .iter()
         .filter(|cell| cell.property == first.property)
         .unique_by(|cell| (&cell.profile, &cell.condition))
         .map(|cell| worst_result(results, cell));
+
+    let property = results.reports[first.report].property(&first.property);
+    let property = property.expect("the cell was made from this report");
+    let sentence = capitalize(&property.statement) + ".";
     Sentence {
-        sentence: capitalize(&results.property(first).statement) + ".",
-        property: first.property.clone(),
-        kind: first.kind,
-        allowed: false,
-        violation: None,
         results: worst_results.collect(),
+        ..Sentence::new(request, &property.name, property.kind, sentence)
     }
 }
 
 /// Returns the worst result among the cells with the same property, profile and condition as `first`.
-fn worst_result(results: &ModelCheckResults, first: &ModelCell) -> ProfileResult {
+fn worst_result(results: &SearchResults, first: &ModelCell) -> ProfileResult {
     let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
         cell.property == first.property
             && cell.profile == first.profile
@@ -187,7 +188,7 @@ pub(super) fn of_properties(results: &ModelCheckResults, names: &[String]) -> Ve
     let failures = results
         .matrix
         .iter()
-        .filter(|cell| cell.fails)
+        .filter(|cell| results.is_failure(cell))
         .map(|cell| cell.property.clone());
     let (named, others): (Vec<_>, Vec<_>) =
         failures.unique().partition(|name| names.contains(name));
@@ -214,7 +215,7 @@ pub(super) fn lead_with_unexpected(results: &mut ModelCheckResults) {
         results
             .matrix
             .iter()
-            .filter(|cell| cell.fails && !cell.comparison.is_changed())
+            .filter(|cell| results.is_failure(cell) && !cell.comparison.is_changed())
     };
 
     let lines = failures()
@@ -228,7 +229,8 @@ pub(super) fn lead_with_unexpected(results: &mut ModelCheckResults) {
                 "{property} must hold, but is violated under {}.",
                 listed(&profiles.unique().collect_vec(), "and")
             )
-        });
+        })
+        .collect_vec();
     results.summary.splice(..0, lines);
 }
 

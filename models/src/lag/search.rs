@@ -6,13 +6,13 @@ use itertools::Itertools;
 use super::selection::Selection;
 use super::{LagModel, coverage};
 use crate::check::summary::sentences;
-use crate::check::{ModelCheckResults, SearchRunner, table};
+use crate::check::{SearchResults, SearchRunner, table};
 use crate::error::CheckError;
 
 /// Searches each formula under each condition. Fails if an argument is invalid.
 pub(crate) fn search_all<M: LagModel>(
     search: &mut SearchRunner<'_>,
-    results: &mut ModelCheckResults,
+    results: &mut SearchResults,
 ) -> Result<(), CheckError> {
     let request = search.request;
     let selection = Selection::<M>::new(&request.values)?;
@@ -21,7 +21,7 @@ pub(crate) fn search_all<M: LagModel>(
     request.validate_for(results.check, &spaces, &table)?;
 
     results.add(&spaces, search.run(&spaces, &table), request);
-    results.sentences = sentences(results);
+    results.sentences = sentences(results, request);
 
     if results.reports.iter().all(Report::is_complete) && !request.stops_at_counterexample {
         add_untested_parts(&selection, search, results);
@@ -33,7 +33,7 @@ pub(crate) fn search_all<M: LagModel>(
 fn add_untested_parts<M: LagModel>(
     selection: &Selection<M>,
     search: &SearchRunner<'_>,
-    results: &mut ModelCheckResults,
+    results: &mut SearchResults,
 ) {
     let budget = search.remaining_budget();
     for formula in &selection.formulas {

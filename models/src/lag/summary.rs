@@ -175,13 +175,15 @@ fn verdicts(results: &ModelCheckResults) -> Vec<String> {
         if let Some(required) = violated(&|cell| results.gate.requires(&cell.property)) {
             failures.push(format!("{name} violates {required}, which you require."));
         }
-        if let Some(broken) = violated(&|cell| cell.fails && !results.gate.requires(&cell.property))
+        if let Some(broken) =
+            violated(&|cell| results.is_failure(cell) && !results.gate.requires(&cell.property))
         {
             failures.push(format!("{name} violates {broken}."));
         }
 
         // An incomplete search cannot show that a formula passes.
-        if violated(&|cell| cell.fails).is_some() || results.reached_limit().is_some() {
+        if violated(&|cell| results.is_failure(cell)).is_some() || results.reached_limit().is_some()
+        {
             continue;
         }
 

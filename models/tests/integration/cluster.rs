@@ -92,6 +92,13 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
 }
 
 #[test]
+fn a_search_without_faults_tests_no_recovery() {
+    let cells = results("cluster --profile kafka-4.4 --faults 0").matrix;
+    let recovers = cells.iter().find(|cell| cell.property == "recovers");
+    assert_eq!(recovers.unwrap().verdict, Verdict::NotTested);
+}
+
+#[test]
 fn only_a_default_search_stops_at_its_known_bug() {
     // The limit keeps the other searches short.
     let search = |options| results(&format!("cluster --max-states 60 {options}"));
@@ -100,7 +107,7 @@ fn only_a_default_search_stops_at_its_known_bug() {
     let mut survey = search("");
     let is_found = |cell: &&ModelCell| survey.report(cell).stopped == Some(StopReason::Found);
     for cell in survey.matrix.iter().filter(is_found) {
-        assert!(cell.verdict >= Verdict::Inconclusive && !cell.fails);
+        assert!(cell.verdict >= Verdict::Inconclusive && !survey.is_failure(cell));
     }
     assert!(says_so(&survey));
     assert_eq!(survey.reached_limit(), Some(StopReason::MaxStates));

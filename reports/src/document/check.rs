@@ -96,6 +96,9 @@ pub fn document(results: &ModelCheckResults, checks: &[CheckTotal], view: &Check
     }
 
     let mut data = json!(results);
+    for (index, cell) in results.matrix.iter().enumerate() {
+        data["matrix"][index]["fails"] = json!(results.is_failure(cell));
+    }
     data["trial_command"] = json!(trial_command);
     data["fuzz_command"] = json!(fuzz_command);
     data["counterexample_command"] = json!(view.counterexample_command);
@@ -165,7 +168,12 @@ pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
         // The writer flattens nested tuples into one row.
         let row = (
             (results.check, &cell.profile, &cell.condition, &cell.model),
-            (&cell.property, cell.kind, cell.verdict, cell.fails),
+            (
+                &cell.property,
+                cell.kind,
+                cell.verdict,
+                results.is_failure(cell),
+            ),
             (&cell.value, cell.unit, steps),
             (!property.is_checked_in_actions).then_some(property.premise_states),
             report.distinct_states,
@@ -375,7 +383,7 @@ fn is_shown(sentence: &Sentence, results: &ModelCheckResults, view: &CheckView) 
         .matrix
         .iter()
         .filter(|cell| cell.property == *name)
-        .any(|cell| cell.fails || (!results.survey && is_unexcused(cell)));
+        .any(|cell| results.is_failure(cell) || (!results.survey && is_unexcused(cell)));
 
     let is_secondary = results.secondary.contains(&name.as_str());
     !is_secondary || needs_attention || results.gate.requires(name)
@@ -459,11 +467,16 @@ fn worst_result(results: &ModelCheckResults, profile: &str) -> String {
         .iter()
         .filter(|cell| cell.profile == profile && cell.kind != PropertyKind::Probe)
         .rev()
-        .max_by_key(|cell| (cell.fails && cell.verdict == Violated, cell.verdict));
+        .max_by_key(|cell| {
+            (
+                results.is_failure(cell) && cell.verdict == Violated,
+                cell.verdict,
+            )
+        });
 
     match worst {
         Some(worst) if worst.verdict == Violated => {
-            let mark = if worst.fails {
+            let mark = if results.is_failure(worst) {
                 Mark::Failed
             } else {
                 Mark::Warning
@@ -547,7 +560,7 @@ fn counterexample_texts(results: &ModelCheckResults, view: &CheckView) -> Vec<Bl
     if view.properties.is_empty() && view.shows_first {
         return results
             .selected_cells()
-            .filter(|cell| cell.fails)
+            .filter(|cell| results.is_failure(cell))
             .find_map(block)
             .into_iter()
             .collect();

@@ -11,9 +11,7 @@ use isrlab_protocol::Profile;
 use itertools::Itertools;
 
 use crate::check::expected::rows;
-use crate::check::{
-    CellSource, CheckRequest, ModelCell, ModelCheckResults, Situation, SnapshotComparison,
-};
+use crate::check::{CellSource, CheckRequest, ModelCell, Situation, SnapshotComparison};
 use crate::isr::bounds::Bound;
 use crate::isr::counter::{Counter, Limit};
 use crate::isr::model::{IsrModel, Monitor};
@@ -214,20 +212,19 @@ impl Finding {
         SnapshotComparison::Changed(format!("expected {expected}, got {actual}"))
     }
 
-    /// Returns the finding's entry of [`ModelCheckResults::matrix`]. The report of its search must be the next one in
-    /// `results`.
+    /// Returns the finding's cell. `report` is the index of the report of its search.
     pub(super) fn cell(
         &self,
         property: &PropertyReport,
         request: &CheckRequest,
-        results: &ModelCheckResults,
+        report: usize,
     ) -> ModelCell {
         let setting = &self.setting;
         let counter = self.counter;
         let (value, unit) = self.value_and_unit();
         let comparison = match self.verdict {
             Verdict::Inconclusive => SnapshotComparison::Unfinished,
-            _ if results.survey => self.compare(),
+            _ if request.values.is_survey() => self.compare(),
             _ => SnapshotComparison::NotInTable,
         };
 
@@ -251,7 +248,7 @@ impl Finding {
             profile: setting.profile_name().to_owned(),
             condition: None,
             model: setting.to_string(),
-            report: results.reports.len(),
+            report,
         };
         ModelCell {
             excuse: self.excuse(request),
@@ -259,6 +256,7 @@ impl Finding {
             value,
             unit,
             ..ModelCell::new(
+                request,
                 source,
                 property,
                 comparison,

@@ -31,7 +31,7 @@ use super::custom::coverage::RuleCoverage;
 use super::custom::invariant::OWN_FOR_BROKER_2;
 use super::properties;
 use super::setting::{Behaviour, InitialStates, Setting};
-use crate::check::{CheckRequest, ModelCheckResults, ModelFamily, Models, SearchRunner};
+use crate::check::{CheckRequest, ModelFamily, Models, SearchResults, SearchRunner};
 use crate::error::CheckError;
 use crate::parameter::ModelParameter;
 
@@ -117,7 +117,7 @@ pub static CHECK: ModelFamily = ModelFamily {
 /// Runs all searches that the request selects, and fills in `results`.
 fn search_all(
     search: &mut SearchRunner<'_>,
-    results: &mut ModelCheckResults,
+    results: &mut SearchResults,
 ) -> Result<(), CheckError> {
     let request = search.request;
     let CheckRequest { values, limits, .. } = request;
@@ -152,11 +152,11 @@ fn search_all(
     add_untested_comparisons(&coverage, &plan.tasks, results);
 
     if !request.stops_at_counterexample {
-        results.summary = gap::hints(&plan.tasks, request, &search.remaining_budget());
+        results.warnings = gap::hints(&plan.tasks, request, &search.remaining_budget());
         results
-            .summary
+            .warnings
             .extend(summary::warnings(&plan.tasks, own_timeout));
-        summary::describe_settings(&settings, results);
+        summary::describe_settings(&settings, values, results);
     }
     let built_in = settings
         .iter()
@@ -189,7 +189,7 @@ fn search_all(
 fn add_untested_comparisons(
     coverage: &[Arc<RuleCoverage>],
     tasks: &[Task],
-    results: &mut ModelCheckResults,
+    results: &mut SearchResults,
 ) {
     for rule in coverage {
         let is_partial = tasks
@@ -218,7 +218,7 @@ fn selected_counters(request: &CheckRequest) -> Vec<&'static Counter> {
 fn add_cells(
     tasks: Vec<Task>,
     request: &CheckRequest,
-    results: &mut ModelCheckResults,
+    results: &mut SearchResults,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     for task in tasks {
@@ -235,7 +235,7 @@ fn add_cells(
         for (finding, property) in task.findings.iter().zip(&report.properties) {
             results
                 .matrix
-                .push(finding.cell(property, request, results));
+                .push(finding.cell(property, request, results.reports.len()));
         }
         results.reports.push(report);
         findings.extend(task.findings);

@@ -16,12 +16,13 @@ use itertools::{Itertools, chain};
 use super::plan::Task;
 use super::table::clusters;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
-use crate::check::{ModelCheckResults, ProfileResult};
+use crate::check::{Glossary, ModelCheckResults, ProfileResult, SearchResults};
 use crate::isr::counter::Counter;
 use crate::isr::properties::{
     self, COMMITS_RESUME, EARLIER_COMMITS, LIVENESS, LIVENESS_ADVICE, REJOINS_ISR, STAYS_IN_ISR,
 };
 use crate::isr::setting::{InitialStates, Setting};
+use crate::parameter::ParameterValues;
 use crate::text::{counted, listed};
 
 /// A survey compares the fixes of the ticket, so it shows the ticket's promises `g1` and `g2`.
@@ -272,25 +273,27 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
 }
 
 /// Defines the terms and the profiles of the results, and says what was searched.
-pub(super) fn describe_settings(settings: &[Setting], results: &mut ModelCheckResults) {
+pub(super) fn describe_settings(
+    settings: &[Setting],
+    values: &ParameterValues,
+    results: &mut SearchResults,
+) {
     results.terms = vec![ISR.to_owned()];
     results.terms.extend(for_each_subject(settings, terms_of));
-    if results.survey {
+    if values.is_survey() {
         let promises = "The ticket makes two promises: g1 is the first, and g2 is a literal reading of the second.";
         results.terms.push(promises.to_owned());
     }
 
     let profiles = settings
         .iter()
-        .map(|setting| (setting.profile_name(), about(setting)));
-    results.define(
-        "Profiles (the versions of Kafka's rule that were checked)",
-        profiles.unique(),
-    );
-    results.searched = vec![bounds(settings)];
-    results
-        .searched
-        .extend(for_each_subject(settings, scope_of));
+        .map(|setting| (setting.profile_name().to_owned(), about(setting)));
+    results.glossaries.push(Glossary {
+        title: "Profiles (the versions of Kafka's rule that were checked)",
+        entries: profiles.unique().collect(),
+    });
+    results.bounds = vec![bounds(settings)];
+    results.bounds.extend(for_each_subject(settings, scope_of));
 }
 
 /// States the main bounds of all settings, and the limits on their start and their load that they share.

@@ -61,17 +61,15 @@ impl Table<'_> {
             self.entry(profile, counter, &cells.collect_vec())
         });
 
+        let sentence = if OWN.contains(&counter) {
+            statement.to_owned()
+        } else {
+            capitalize(statement) + "."
+        };
         Sentence {
-            sentence: if OWN.contains(&counter) {
-                statement.to_owned()
-            } else {
-                capitalize(statement) + "."
-            },
-            property: name.to_owned(),
-            kind: counter.info.kind,
-            allowed: false,
             violation: counter.harm.map(|harm| format!("the leader can {harm}")),
             results: results.collect(),
+            ..Sentence::new(self.request, name, counter.info.kind, sentence)
         }
     }
 
