@@ -1,4 +1,4 @@
-//! Measures whole commands, and prints the figures for `docs/reference/performance.md`.
+//! Measures whole commands, and prints their time and memory. See `docs/reference/performance.md`.
 //!
 //! Each row of the table is one piece of [`Work`]. A *baseline* is another build of isrlab to compare with.
 //! A *round* measures the work once with each build, and a row shows the medians of its rounds.
