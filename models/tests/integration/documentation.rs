@@ -108,11 +108,6 @@ fn replication() {
 }
 
 #[test]
-fn lag() {
-    assert_up_to_date("lag.md");
-}
-
-#[test]
 fn timestamps() {
     assert_up_to_date("timestamps.md");
 }
