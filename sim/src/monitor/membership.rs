@@ -1,24 +1,25 @@
-//! Checks the guarantees of KAFKA-4485 in a simulated run. `isrlab check isr` checks them in a model.
+//! Checks that a leader keeps the right followers in the ISR, in a simulated run.
 //!
-//! - `stays-in-isr`: an established leader does not remove a follower that keeps up.
-//! - `g1`: no ISR member stays below the high watermark for longer than the lag time (`replica.lag.time.max.ms`).
-//! - `new-leader-keeps-isr`: a leader does not remove a member that has kept up since the election (KAFKA-4441).
+//! The main guarantee is `stays-in-isr`: a leader does not remove a follower that keeps up. KAFKA-4485 violates it.
+//! The [`Monitor`] watches each fetch, and decides for itself who keeps up, because the leader's rule may be wrong.
 //!
-//! A follower keeps up if it fetches at least twice per lag time, and each fetch reads to the log end. Such a series
-//! of fetches is a [`Streak`]. A new leader has not seen these fetches yet, so `stays-in-isr` exempts it at first.
-//! The leader is established once the streak has lasted one lag time, or a fetch has started at the log end.
-//! [`super::streak`] has the exact rules and a timeline.
+//! A follower *keeps up* if it fetches at least twice per *lag time* (`replica.lag.time.max.ms`), and each fetch
+//! continues the previous one and reads to the log end. For example, one fetch reads up to the log end at 100, and the
+//! next one from 100 up to the new log end at 110.
 //!
-//! # Life cycle
+//! The leader periodically runs an *ISR check*, which removes the followers that its rule finds too slow. The monitor
+//! notes before that check who keeps up, and reports a violation afterwards if the leader has removed any of them.
 //!
-//! 1. Each leader epoch gets a new [`Membership`]. An election begins a streak for each ISR member, but a re-elected
-//!    leader's members keep their streaks. At time 0, the scenario decides who has a streak: see [`Start`].
-//! 2. Each fetch continues, restarts or ends its follower's streak. A fault that forces a lag timeout also ends it.
-//! 3. Before the leader's periodic ISR check, the streaks decide which members [`MustStay`].
-//! 4. If the ISR check removes one of those members, the guarantee is violated.
+//! A follower that has only just begun to keep up may still be removed for its earlier lag. So `stays-in-isr` applies
+//! only once the leader is *established* for that follower, which means that it has seen enough fetches. One lag
+//! time of keeping up is enough. So is one fetch that starts at the log end, if the leader has seen an earlier fetch.
 //!
-//! `g1` needs no streak. If a member is at offset 3, and the high watermark moves from 3 to 7 at time 20, then with
-//! a lag time of 10 the member violates `g1` if it is still there at time 31.
+//! The same functions check two more guarantees:
+//!
+//! - `new-leader-keeps-isr` covers the time after an election: a leader does not remove a member that has kept up
+//!   since then, even if the leader is not established yet (KAFKA-4441).
+//! - `g1`, the first promise of KAFKA-4485, is about a leader that keeps a follower for too long: no ISR member stays
+//!   below the high watermark for longer than the lag time.
 
 use super::streak::{Fetch, Streak};
 use super::{Monitor, Reporter};
@@ -64,6 +65,7 @@ struct Follower {
     passed_at: TimeMs,
     /// When a fetch last started at the log end; 0 if none has.
     last_idle_fetch: TimeMs,
+    /// The fetches with which it has kept up. [`super::streak`] has the exact rules and a timeline.
     streak: Option<Streak>,
     /// False for a follower that was outside the ISR when the epoch began, until it fetches: `offset` says nothing.
     /// A late proposal from before the leader's restart can still add such a follower.
@@ -119,14 +121,20 @@ impl Follower {
     }
 }
 
-/// The members that the ISR check under way must keep, for each property.
+/// The followers that the current ISR check must not remove, for each of the two guarantees about removals.
 #[derive(Clone, Debug, Default)]
 struct MustStay {
+    /// The members that keep up, and for which the leader is established.
     stays_in_isr: ReplicaSet,
+    /// The members that have kept up since the election.
     new_leader_keeps_isr: ReplicaSet,
 }
 
 /// The followers of a partition's latest leader. The fetches that a former leader serves do not count.
+///
+/// Each leader epoch gets a new `Membership`. An election begins a [`Streak`] for each ISR member, but a re-elected
+/// leader's members keep their streaks. At time 0, the scenario decides who has a streak: see [`Start`].
+/// Each fetch then continues, restarts or ends its follower's streak. A fault that forces a lag timeout also ends it.
 ///
 /// `repr(C)` is only for the CPU cache: it keeps the two fields that each fetch reads together, at the front.
 #[derive(Clone, Debug, Default)]
@@ -221,7 +229,10 @@ impl Membership {
     }
 }
 
-/// Returns the followers in the ISR that no proposal removes.
+/// Returns the followers that are in the ISR, and that the leader is not about to remove.
+///
+/// A leader removes a follower by proposing a smaller ISR to the controller. The monitor counts that as a removal
+/// immediately, although the ISR changes only when the controller agrees.
 fn staying(leader: &Leader) -> ReplicaSet {
     let proposed = leader.proposed_isr().unwrap_or(leader.isr());
     ReplicaSet::from_iter(leader.isr_followers()).intersection(proposed)
@@ -294,7 +305,10 @@ impl Monitor {
         self.partitions[partition].membership.leader == leader.slot()
     }
 
-    /// Checks a member before each event that can end a violation: its fetch, and an ISR check.
+    /// Checks `g1` for a member before each event that can end a violation: its fetch, and an ISR check.
+    ///
+    /// For example, a member is at offset 3, and the high watermark moves from 3 to 7 at time 20. With a lag time
+    /// of 10, the member violates `g1` if it is still there at time 31.
     #[inline(always)]
     fn check_g1(
         &mut self,
@@ -324,22 +338,27 @@ impl Monitor {
         }
     }
 
-    /// Runs before the leader's ISR check. Checks `g1`, and notes the members that keep up and so must stay.
+    /// Runs before the leader's ISR check, and notes in [`MustStay`] the members that keep up.
+    ///
+    /// `replica` is the leader's replica, and a *slot* is a follower's position among the partition's replicas.
+    /// `out` has the time and the settings of the run, and receives the results.
     #[inline(never)]
     fn check_members(&mut self, replica: &Replica, out: &mut Reporter<'_>) {
         let partition = replica.partition();
         let leader = replica.state();
+        // Check `g1` now, because the ISR check may remove a member that has been behind for too long.
         for slot in leader.isr_followers() {
             self.check_g1(partition, slot, leader.high_watermark(), out);
         }
 
-        // A guarantee applies only to the Kafka versions that promise it.
+        // A guarantee applies only to the Kafka versions that promise it. `subject` describes this run's version.
         let subject = Subject::of(&out.config.profile);
         let now = clock_ms(out.now);
         let lag_time = out.config.leader.lag.time_max;
         let membership = &mut self.partitions[partition].membership;
         let must_stay = membership.must_stay.get_or_insert_default();
         for slot in staying(leader).iter() {
+            // Both values record this follower's fetches, and neither depends on the leader's rule.
             let follower = &membership.followers[slot];
             let observed = &replica.observed()[slot];
             if Property::StaysInIsr.applies(&subject)
@@ -363,12 +382,12 @@ impl Monitor {
         let staying = staying(replica.state());
         let membership = &mut self.partitions[partition].membership;
         let Some(must_stay) = membership.must_stay.take() else {
-            // The checks of a former leader are not judged.
+            // `check_members` has not run, because another leader has replaced this one.
             return;
         };
 
-        // No ISR member can time out until the broker has led for `replica.lag.time.max.ms`. Until then, keeping
-        // a member does not test the rule, so record only the removals.
+        // No member can time out during the leader's first lag time, so even a wrong rule would keep it. To report
+        // that `stays-in-isr` held would claim too much. So judge only the removed members during that time.
         let is_first_lag_time =
             clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max;
         let judged = if is_first_lag_time {
@@ -377,6 +396,7 @@ impl Monitor {
             must_stay.stays_in_isr
         };
 
+        // A guarantee held for each member that stayed. A violation names its cause, such as KAFKA-4485.
         for (property, members) in [
             (Property::StaysInIsr, judged),
             (Property::NewLeaderKeepsIsr, must_stay.new_leader_keeps_isr),
