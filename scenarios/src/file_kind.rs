@@ -78,9 +78,10 @@ impl FileKind {
         let has_topic_array =
             entries().any(|(key, value)| key == "topic" && value.starts_with('['));
         let has_topics = has_line("[[topic]]") || has_topic_array;
+        let has_scenario_key = keys().any(|key| matches!(key, "title" | "duration"));
 
         // The order matters: a scenario can also have invariants, and a log can list settings.
-        if keys().any(|key| key == "title") || has_topics || has_line("[settings]") {
+        if has_scenario_key || has_topics || has_line("[settings]") {
             Some(FileKind::Scenario)
         } else if keys().any(is_rule_key) {
             Some(FileKind::Rule)

@@ -106,6 +106,26 @@ fn a_fault_slows_a_stopped_broker_only_if_that_starts_in_time() {
 }
 
 #[test]
+fn a_fault_that_skips_a_stopped_broker_does_not_count() {
+    let lab = lab();
+    let faults =
+        "fault = [{ name = 'down', kind = 'crash', broker = 3, at = '1s', restart.after = '3s' },
+        { name = 'disks', kind = 'disk-loss', brokers = [2, 3], at = '2s', restart.after = '1s' }]";
+    write_scenario(&lab, faults);
+    replay(&lab, "s.toml")
+        .code(3)
+        .out_has("must affect all its brokers");
+}
+
+#[test]
+fn a_scenario_without_a_title_is_not_taken_for_settings() {
+    let lab = lab();
+    lab.write("s.toml", "duration = '1s'\nmin.insync.replicas = 2");
+    let got = replay(&lab, "s.toml").code(2);
+    assert!(!got.err.contains("looks like"), "{}", got.err);
+}
+
+#[test]
 fn a_false_limit_also_fails_in_a_seed_without_its_fault() {
     let lab = lab();
     let expect = r#"expect = [{ that = "limit", given = 'fault("pause")', holds = "records_offered == 0" }]"#;
