@@ -243,6 +243,7 @@ impl Block {
     }
 
     /// Suggests a command in the terminal: `Next, PURPOSE: COMMAND`. The command is never wrapped.
+    #[cfg(not(target_family = "wasm"))]
     fn next(purpose: &str, command: &str) -> Self {
         let mut line = format!("Next, {purpose}: {command}");
         if line.chars().count() > text::WIDTH {
