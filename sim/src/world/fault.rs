@@ -62,7 +62,7 @@ struct DormantOccurrence {
 struct BrokerResults {
     /// The running brokers that it stopped.
     stopped: Vec<BrokerIndex>,
-    /// The brokers on which it had no effect, because they were not running.
+    /// The brokers on which it had no effect because they were not running, and that are better off for it.
     skipped: Vec<BrokerIndex>,
 }
 
@@ -731,7 +731,11 @@ impl Cluster {
                     let applied = self.apply_to_broker(index, fault, affected, observer);
                     self.propagate(observer);
                     has_effect |= applied;
-                    if !applied && !was_running {
+
+                    // A broker that is down for good is as unavailable as the fault would make it, but keeps its disk.
+                    let is_as_harmed = self.never_restarted.contains(&affected)
+                        && spec.effect.stop() != Some(Stop::DiskLoss);
+                    if !applied && !was_running && !is_as_harmed {
                         results.skipped.push(affected);
                     }
                     if applied && was_running && spec.effect.stop().is_some() {
