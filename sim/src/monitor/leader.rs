@@ -82,17 +82,17 @@ impl Monitor {
     /// Reports that a leader's ISR change was refused.
     pub(super) fn on_isr_refused(
         &mut self,
-        id: event::PartitionReplica,
+        partition_replica: event::PartitionReplica,
         error: ControllerError,
         out: &mut Reporter<'_>,
     ) {
         if !error.fails_whole_request() {
             self.stats.isr_changes_refused += 1;
         }
-        self.excuse_refused_removal(id.partition);
+        self.excuse_refused_removal(partition_replica.partition);
         out.emit(Change::IsrRefused {
-            partition: id.partition,
-            broker: id.broker,
+            partition: partition_replica.partition,
+            broker: partition_replica.broker,
             error,
         });
     }

@@ -383,7 +383,7 @@ impl Monitor {
         self.lags.on_event(event);
 
         let broker_id = self.ids[broker];
-        let id = |replica: &Replica| event::PartitionReplica {
+        let partition_replica = |replica: &Replica| event::PartitionReplica {
             partition: replica.partition(),
             broker: broker_id,
         };
@@ -393,27 +393,34 @@ impl Monitor {
                 records,
                 bytes,
                 batch,
-            } => self.on_appended(id(replica), replica, records, bytes, batch, out),
+            } => self.on_appended(
+                partition_replica(replica),
+                replica,
+                records,
+                bytes,
+                batch,
+                out,
+            ),
             NodeEvent::HighWatermark { replica, from } => {
-                self.on_high_watermark(id(replica), replica, from, broker, out)
+                self.on_high_watermark(partition_replica(replica), replica, from, broker, out)
             }
             NodeEvent::FetchRead { .. } => self.on_fetch(event, out),
             NodeEvent::Replicated(replica, span) => self.publish(
                 RecordEvent::Replicated {
-                    replica: id(replica),
+                    replica: partition_replica(replica),
                     span,
                 },
                 out,
             ),
             NodeEvent::StaleCheckpoint(replica) => out.emit(Evidence::StaleCheckpoint {
-                replica: id(replica),
+                replica: partition_replica(replica),
                 offset: replica.log().high_watermark,
             }),
             NodeEvent::FollowerLog { replica, before }
                 if replica.log().high_watermark != before.high_watermark =>
             {
                 out.high_watermark(
-                    id(replica),
+                    partition_replica(replica),
                     before.high_watermark,
                     replica.log(),
                     ReplicaRole::Other,
@@ -423,7 +430,13 @@ impl Monitor {
                 replica,
                 before,
                 reason,
-            } => self.on_truncated(id(replica), replica, before, out.removal(reason), out),
+            } => self.on_truncated(
+                partition_replica(replica),
+                replica,
+                before,
+                out.removal(reason),
+                out,
+            ),
             NodeEvent::Expired(partition, span) => {
                 out.emit(RecordEvent::Expired { partition, span });
                 out.emit(Change::Retention {
@@ -437,7 +450,13 @@ impl Monitor {
                 replica,
                 reason,
                 is_change,
-            } => self.on_deleted(id(replica), replica, out.removal(reason), is_change, out),
+            } => self.on_deleted(
+                partition_replica(replica),
+                replica,
+                out.removal(reason),
+                is_change,
+                out,
+            ),
             NodeEvent::Reconciled {
                 replica,
                 leader,
@@ -445,7 +464,7 @@ impl Monitor {
             } => {
                 if let Some(rule) = out.suspect(symptom) {
                     out.emit(Evidence::Reconciled {
-                        replica: id(replica),
+                        replica: partition_replica(replica),
                         leader: self.ids[leader],
                         rule,
                     });
@@ -456,7 +475,9 @@ impl Monitor {
             }
             NodeEvent::RoleChanged(partition) => self.recheck(partition),
             NodeEvent::IsrWritten(replica) => self.on_isr_written(replica, out),
-            NodeEvent::IsrRefused(replica, error) => self.on_isr_refused(id(replica), error, out),
+            NodeEvent::IsrRefused(replica, error) => {
+                self.on_isr_refused(partition_replica(replica), error, out)
+            }
             NodeEvent::AssumedReplicated {
                 replica,
                 slot,

@@ -1,6 +1,6 @@
 //! Reports how logs change, and what leaders do with the batches of producers.
 //!
-//! [`Monitor::on_event`] calls these handlers. In each, `replica` is the state after the event, and `id` names that
+//! [`Monitor::on_event`] calls these handlers. In each, `replica` is the state after the event, and `partition_replica` names that
 //! replica for the observer.
 
 use super::{Monitor, ReplicaRole, Reporter};
@@ -24,7 +24,7 @@ impl Monitor {
     #[inline(always)]
     pub(super) fn on_appended(
         &mut self,
-        id: event::PartitionReplica,
+        partition_replica: event::PartitionReplica,
         replica: &Replica,
         records: Offset,
         bytes: u64,
@@ -34,7 +34,7 @@ impl Monitor {
         self.stats.records_appended += records as u64;
         self.stats.bytes_appended += bytes;
 
-        let record = &mut self.partitions[id.partition];
+        let record = &mut self.partitions[partition_replica.partition];
         record.begin_stall(replica.slot(), out.now);
         let stint = replica.stint();
         let end = replica.log().log_end_offset;
@@ -44,7 +44,7 @@ impl Monitor {
 
         let start = end - records;
         let appended = RecordEvent::Appended {
-            replica: id,
+            replica: partition_replica,
             span: Span { stint, start, end },
             batch: records_of(batch),
         };
@@ -55,15 +55,15 @@ impl Monitor {
     #[inline(always)]
     pub(super) fn on_high_watermark(
         &mut self,
-        id: event::PartitionReplica,
+        partition_replica: event::PartitionReplica,
         replica: &Replica,
         from: Offset,
         broker: BrokerIndex,
         out: &mut Reporter<'_>,
     ) {
         let log = replica.log();
-        self.end_stall(id.partition, replica.slot(), out.now);
-        let record = &mut self.partitions[id.partition];
+        self.end_stall(partition_replica.partition, replica.slot(), out.now);
+        let record = &mut self.partitions[partition_replica.partition];
         record.committed = record.committed.max(log.high_watermark);
         if log.high_watermark < log.log_end_offset {
             record.behind_since[replica.slot()] = out.now;
@@ -71,7 +71,7 @@ impl Monitor {
 
         // An obstacle may have ended without an event. The checker must learn of it before the next commit.
         if record.obstacle.is_some() {
-            self.changed_partitions.push(id.partition);
+            self.changed_partitions.push(partition_replica.partition);
         }
 
         let role = if self.is_serving[broker] {
@@ -79,14 +79,14 @@ impl Monitor {
         } else {
             ReplicaRole::Other
         };
-        out.high_watermark(id, from, log, role);
+        out.high_watermark(partition_replica, from, log, role);
         self.report_commit_without_candidates(replica, from, out);
     }
 
     /// Handles a log that has lost its last records.
     pub(super) fn on_truncated(
         &mut self,
-        id: event::PartitionReplica,
+        partition_replica: event::PartitionReplica,
         replica: &Replica,
         before: LogOffsets,
         reason: Removal,
@@ -99,20 +99,25 @@ impl Monitor {
         self.stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
 
         let truncation = Truncation {
-            partition: id.partition,
-            broker: id.broker,
+            partition: partition_replica.partition,
+            broker: partition_replica.broker,
             from,
             to,
             reason,
         };
         self.publish(Change::Truncation(truncation), out);
-        out.high_watermark(id, before.high_watermark, log, ReplicaRole::Other);
+        out.high_watermark(
+            partition_replica,
+            before.high_watermark,
+            log,
+            ReplicaRole::Other,
+        );
     }
 
     /// Handles a deleted log, and reports that if it `is_change`.
     pub(super) fn on_deleted(
         &mut self,
-        id: event::PartitionReplica,
+        partition_replica: event::PartitionReplica,
         replica: &Replica,
         reason: Removal,
         is_change: bool,
@@ -120,13 +125,15 @@ impl Monitor {
     ) {
         // A replica that a reassignment has removed is not expected back in the ISR.
         if reason == Removal::Reassignment {
-            self.partitions[id.partition].removed.remove(replica.slot());
+            self.partitions[partition_replica.partition]
+                .removed
+                .remove(replica.slot());
         }
         if is_change {
             self.publish(
                 Change::LogDeleted {
-                    partition: id.partition,
-                    broker: id.broker,
+                    partition: partition_replica.partition,
+                    broker: partition_replica.broker,
                     reason,
                 },
                 out,

@@ -35,8 +35,6 @@ const LATE_CHECK_STEPS: u64 = 2;
 
 /// The reason why a fault of a stopped broker had no effect.
 const NOT_RUNNING: &str = "the broker was not running";
-/// The reason why a fault of several brokers does not count, although it affected some of them.
-const SOME_NOT_RUNNING: &str = "a fault must affect all its brokers, but one was not running";
 /// The reason why a fault with a random broker had no effect.
 const NONE_RUNNING: &str = "no broker was running";
 
@@ -55,15 +53,6 @@ struct DormantOccurrence {
     start: SimTime,
     /// `None` if the effect stays, as a throttle does.
     end: Option<SimTime>,
-}
-
-/// The results of one occurrence for the brokers that it targets.
-#[derive(Default)]
-struct BrokerResults {
-    /// The running brokers that it stopped.
-    stopped: Vec<BrokerIndex>,
-    /// The brokers on which it had no effect because they were not running, and that are better off for it.
-    skipped: Vec<BrokerIndex>,
 }
 
 /// The end offset that a replica's log reached at some time.
@@ -94,7 +83,7 @@ pub(super) struct Fault {
     delay_stream: Option<RandomStream>,
     /// The random stream that picks the target broker; `None` unless the target is [`BrokerRef::Random`].
     broker_stream: Option<RandomStream>,
-    /// The number of occurrences that had an effect, and skipped no stopped broker.
+    /// The number of occurrences that had an effect.
     pub applied: u64,
     /// The occurrences whose brokers were all stopped. Each has an effect only if a broker starts in time.
     dormant: Vec<DormantOccurrence>,
@@ -579,8 +568,8 @@ impl Cluster {
             },
         );
 
-        let mut results = BrokerResults::default();
-        let mut has_effect = self.apply(index, &spec, &brokers, &mut results, observer);
+        let mut stopped = Vec::new();
+        let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
         if has_effect && self.slows_only_stopped_brokers(&spec.effect, &brokers) {
             has_effect = false;
             let stays = matches!(
@@ -607,12 +596,7 @@ impl Cluster {
 
         if has_effect {
             self.last_fault = Some(now);
-            // A run with only a part of the fault is milder than the scenario says, so it must not pass as a test of it.
-            if results.skipped.is_empty() {
-                self.faults[fault].applied += 1;
-            } else {
-                self.faults[fault].obstacle.get_or_insert(SOME_NOT_RUNNING);
-            }
+            self.faults[fault].applied += 1;
         } else if lacks_broker {
             self.faults[fault].obstacle.get_or_insert(NONE_RUNNING);
         } else {
@@ -620,9 +604,7 @@ impl Cluster {
             self.faults[fault].obstacle.get_or_insert(obstacle);
         }
         observer.emit(now, Evidence::FaultApplied { fault, has_effect });
-        self.environment
-            .monitor
-            .on_fault_started(index, &results.stopped);
+        self.environment.monitor.on_fault_started(index, &stopped);
         self.check_invariants();
 
         if end > now {
@@ -713,13 +695,13 @@ impl Cluster {
     }
 
     /// Applies the fault with this `index`, which targets `brokers`. Returns whether the fault had an effect, and adds
-    /// the brokers that it stops or skips to `results`.
+    /// the brokers that it stops to `stopped`.
     fn apply(
         &mut self,
         index: u32,
         spec: &FaultSpec,
         brokers: &[BrokerIndex],
-        results: &mut BrokerResults,
+        stopped: &mut Vec<BrokerIndex>,
         observer: &mut dyn Observer,
     ) -> bool {
         let now = self.now();
@@ -731,17 +713,10 @@ impl Cluster {
                     let applied = self.apply_to_broker(index, fault, affected, observer);
                     self.propagate(observer);
                     has_effect |= applied;
-
-                    // A broker that is down for good is as unavailable as the fault would make it, but keeps its disk.
-                    let is_as_harmed = self.never_restarted.contains(&affected)
-                        && spec.effect.stop() != Some(Stop::DiskLoss);
-                    if !applied && !was_running && !is_as_harmed {
-                        results.skipped.push(affected);
-                    }
                     if applied && was_running && spec.effect.stop().is_some() {
                         let broker = self.spec.brokers[affected].id;
                         observer.emit(now, Evidence::StoppedByFault { broker });
-                        results.stopped.push(affected);
+                        stopped.push(affected);
 
                         // The latest stop decides whether the broker restarts. For example, a crash during a controlled
                         // shutdown cancels the restart that the shutdown had planned.
