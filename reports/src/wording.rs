@@ -8,7 +8,9 @@ use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::ConfidenceInterval;
-use isrlab_runner::{Check, CheckKind, Measurement, Policy, Side, Statistic, Status, Violation};
+use isrlab_runner::{
+    Check, CheckKind, Lack, Measurement, Policy, Side, Statistic, Status, Violation,
+};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::{MetricUnit, OverSeeds};
@@ -273,6 +275,7 @@ fn verb(check: &Check) -> &'static str {
         (CheckKind::Start | CheckKind::Completion | CheckKind::Premise, _) => "",
         (CheckKind::Settling | CheckKind::Harm | CheckKind::UncoveredHarm, _) => "",
         (CheckKind::Fault, Status::Held) => " happened",
+        (CheckKind::Fault, _) if check.lacks == Some(Lack::WholeFault) => " happened only in part",
         (CheckKind::Fault, _) => " never happened",
         (CheckKind::Setting, Status::Allowed) => " is not used, which is allowed",
         (CheckKind::Setting, _) => " is not used",

@@ -106,7 +106,7 @@ fn a_fault_slows_a_stopped_broker_only_if_that_starts_in_time() {
 }
 
 #[test]
-fn a_fault_that_skips_a_stopped_broker_does_not_count() {
+fn a_loss_of_disks_that_spares_a_stopped_broker_is_incomplete() {
     let lab = lab();
     let faults =
         "fault = [{ name = 'down', kind = 'crash', broker = 3, at = '1s', restart.after = '3s' },
@@ -114,7 +114,11 @@ fn a_fault_that_skips_a_stopped_broker_does_not_count() {
     write_scenario(&lab, faults);
     replay(&lab, "s.toml")
         .code(3)
-        .out_has("must affect all its brokers");
+        .out_has("happened only in part");
+
+    // A crash needs its brokers to be down, and they are.
+    write_scenario(&lab, &faults.replace("disk-loss", "crash"));
+    replay(&lab, "s.toml").out_lacks("happened");
 }
 
 #[test]

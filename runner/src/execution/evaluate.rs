@@ -66,7 +66,15 @@ pub(crate) fn checks(
     // A pass means less if a fault, a formula or the whole run had nothing to do.
     for (name, count) in &summary.exercised.faults {
         let id = CheckId::Fault(name.to_string());
-        if *count > 0 {
+        if summary.exercised.partial_faults.contains(name) {
+            checks.push(Check {
+                lacks: Some(Lack::WholeFault),
+                ..Check::not_tested(
+                    id,
+                    "one of its brokers was not running, and so kept its disk",
+                )
+            });
+        } else if *count > 0 {
             checks.push(Check::new(id, Status::Held, ""));
         } else {
             let reason = summary.exercised.idle_faults.get(name);

@@ -110,6 +110,8 @@ pub enum Lack {
     Records,
     /// The fault that the check is about did not happen.
     Fault,
+    /// The fault that the check is about spared some of its brokers.
+    WholeFault,
 }
 
 /// One statement about one run, one model, or a whole command.

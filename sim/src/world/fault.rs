@@ -85,6 +85,8 @@ pub(super) struct Fault {
     broker_stream: Option<RandomStream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
+    /// The number of those that were to destroy several disks, but spared the disk of a stopped broker.
+    pub applied_in_part: u64,
     /// The occurrences whose brokers were all stopped. Each has an effect only if a broker starts in time.
     dormant: Vec<DormantOccurrence>,
     /// Why an occurrence had no effect, such as "the broker was not running". Only the first reason is kept.
@@ -116,6 +118,7 @@ impl Fault {
                 .has_random_broker()
                 .then(|| streams.stream(&spec.name, "broker")),
             applied: 0,
+            applied_in_part: 0,
             dormant: Vec::new(),
             obstacle: None,
             first_end: None,
@@ -568,6 +571,9 @@ impl Cluster {
             },
         );
 
+        let has_stopped_broker = brokers
+            .iter()
+            .any(|&broker| !self.brokers[broker].is_running());
         let mut stopped = Vec::new();
         let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
         if has_effect && self.slows_only_stopped_brokers(&spec.effect, &brokers) {
@@ -597,6 +603,10 @@ impl Cluster {
         if has_effect {
             self.last_fault = Some(now);
             self.faults[fault].applied += 1;
+            // A broker that is already down is as unavailable as after a crash, but it keeps its records.
+            if spec.effect.stop() == Some(Stop::DiskLoss) && has_stopped_broker {
+                self.faults[fault].applied_in_part += 1;
+            }
         } else if lacks_broker {
             self.faults[fault].obstacle.get_or_insert(NONE_RUNNING);
         } else {
