@@ -97,7 +97,7 @@ fn settings_can_come_from_a_pipe() {
 fn settings_are_found_in_each_layout() {
     let lab = lab();
     for text in [
-        "\u{FEFF}min.insync.replicas : +02\r",
+        "\u{FEFF}# Kafka ignores this line.\r\nmin.insync.replicas : +02\r",
         "export KAFKA_CFG_MIN_INSYNC_REPLICAS='2'\nKAFKA_HEAP_OPTS=-Xmx1G\n",
         "# As yq prints them.\nKAFKA_MIN_INSYNC_REPLICAS = 2\nKAFKA_LISTENERS = A://:1\n",
         "listeners=A://host:\n  min.insync.replicas=2\n",
@@ -105,6 +105,15 @@ fn settings_are_found_in_each_layout() {
         lab.write("file", text);
         assert_eq!(applied(&lab, "file"), "min.insync.replicas=2", "{text}");
     }
+}
+
+#[test]
+fn a_byte_order_mark_before_a_setting_is_refused() {
+    let lab = lab();
+    lab.write("file", "\u{FEFF}min.insync.replicas=2");
+    lab.run_line("isrlab replay healthy --properties file --no-files")
+        .code(2)
+        .err_has("file:1: starts with a byte order mark");
 }
 
 #[test]

@@ -40,6 +40,7 @@ pub(super) fn read_sections(path: &Path, check_kind: KindCheck) -> Result<Vec<Se
         error
     })?;
     let text = String::from_utf8_lossy(&bytes);
+    let has_byte_order_mark = text.starts_with('\u{FEFF}');
     let text = text.trim_start_matches('\u{FEFF}');
 
     let sections = dump::sections(text).map_err(|refusal| refusal_error(refusal, &file))?;
@@ -56,8 +57,20 @@ pub(super) fn read_sections(path: &Path, check_kind: KindCheck) -> Result<Vec<Se
             Some(YAML_HELP.to_owned()),
         ));
     }
+
+    // Java takes the mark for a part of the first name, so Kafka would use that setting's default.
+    let entries = java::entries(text);
+    if has_byte_order_mark && entries.first().is_some_and(|entry| entry.line == 1) {
+        let message = "starts with a byte order mark, which hides this setting from Kafka";
+        let help = "save the file as UTF-8 without a BOM".to_owned();
+        return Err(LoadError::in_file(
+            &format!("{file}:1"),
+            message,
+            Some(help),
+        ));
+    }
     Ok(vec![Section {
-        entries: java::entries(text),
+        entries,
         dump: None,
     }])
 }
