@@ -360,6 +360,7 @@ pub(crate) fn summary() -> RunSummary {
         },
         exercised: Exercised {
             idle_faults: Default::default(),
+            partial_faults: Vec::new(),
             has_throttle: false,
             has_reassigned: false,
             faults: vec![("broker 3 paused".to_owned(), 0)],
