@@ -211,7 +211,7 @@ impl ModelFamily {
         }
         search.finish(&searched.reports);
 
-        let mut results = ModelCheckResults::finish(searched, self.question(values), request);
+        let mut results = searched.finish(self.question(values), request);
         if !request.stops_at_counterexample {
             self.write_summary(request, &mut results);
         }

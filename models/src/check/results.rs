@@ -27,8 +27,8 @@
 //!
 //! [`ModelFamily::run`](super::ModelFamily::run) builds the results in three steps:
 //!
-//! 1. The check searches its models, and collects their reports, cells and sentences in [`SearchResults`].
-//! 2. [`ModelCheckResults::finish`] judges those by the user's request.
+//! 1. The check searches its models, and collects their reports, cells and sentences in `SearchResults`.
+//! 2. `SearchResults::finish` judges those by the user's request, and returns [`ModelCheckResults`].
 //! 3. The check writes the summary from the judged results.
 
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ use itertools::Itertools;
 use serde::Serialize;
 
 use super::expected::SnapshotComparison;
-use super::{CheckRequest, Judged, SearchResults};
+use super::{CheckRequest, Judged};
 use crate::replay::ReplayError;
 
 /// The evidence of a cell with [`ModelCell::is_unconfirmed`].
@@ -351,46 +351,8 @@ impl ModelCheckResults {
         }
     }
 
-    /// Judges the results of all searches by the user's request. `about` is the question of the check.
-    pub(super) fn finish(
-        searched: SearchResults,
-        about: &'static str,
-        request: &CheckRequest,
-    ) -> Self {
-        // The rows also have the properties that no selected model can test.
-        let properties = searched
-            .sentences
-            .iter()
-            .map(|row| (&*row.property, row.kind));
-        let judged = Judged::of(request, properties);
-
-        let mut results = ModelCheckResults {
-            check: searched.check,
-            about,
-            survey: request.values.is_survey(),
-            summary: searched.warnings,
-            glossaries: searched.glossaries,
-            terms: searched.terms,
-            sentences: searched.sentences,
-            origins: searched.origins,
-            names_in_summary: searched.names_in_summary,
-            profile_definitions: searched.profile_definitions,
-            has_short_gap: searched.has_short_gap,
-            searched: searched.bounds,
-            matrix: searched.matrix,
-            reports: searched.reports,
-            untested: searched.untested,
-            gate: request.gate.clone(),
-            judged,
-            ..ModelCheckResults::default()
-        };
-        results.selected = results.select(&request.properties);
-        results.record_gaps();
-        results
-    }
-
     /// Completes [`ModelCheckResults::untested`] and [`ModelCheckResults::unexercised`].
-    fn record_gaps(&mut self) {
+    pub(super) fn record_gaps(&mut self) {
         // These go before the untested parts of the user's rules, which the searches have already added.
         self.untested
             .splice(..0, self.untested_properties_and_actions());
@@ -642,7 +604,7 @@ impl ModelCheckResults {
     }
 
     /// Returns the indices of the cells of these properties, or of all if none is named, most important first.
-    fn select(&self, properties: &[String]) -> Vec<usize> {
+    pub(super) fn select(&self, properties: &[String]) -> Vec<usize> {
         // Of equally important cells, those that the table shows come first.
         let worst = self
             .sentences

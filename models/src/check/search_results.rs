@@ -8,11 +8,14 @@ use itertools::Itertools;
 
 use super::expected::{compare, table};
 use super::results::{ToScenario, limits};
-use super::{CellSource, CheckRequest, Glossary, ModelCell, Sentence, Situation, StateSpace};
+use super::{
+    CellSource, CheckRequest, Glossary, Judged, ModelCell, ModelCheckResults, Sentence, Situation,
+    StateSpace,
+};
 
 /// What the searches of a check have found so far.
 ///
-/// A field without a comment becomes the field of [`ModelCheckResults`](super::ModelCheckResults) with the same name.
+/// A field without a comment becomes the field of [`ModelCheckResults`] with the same name.
 #[derive(Default)]
 pub(crate) struct SearchResults {
     pub check: &'static str,
@@ -95,5 +98,36 @@ impl SearchResults {
             .map(|report| limits(&report.bound))
             .unique()
             .collect();
+    }
+
+    /// Judges the results of all searches by the user's request. `about` is the question of the check.
+    pub(super) fn finish(self, about: &'static str, request: &CheckRequest) -> ModelCheckResults {
+        // The rows also have the properties that no selected model can test.
+        let properties = self.sentences.iter().map(|row| (&*row.property, row.kind));
+        let judged = Judged::of(request, properties);
+
+        let mut results = ModelCheckResults {
+            check: self.check,
+            about,
+            survey: request.values.is_survey(),
+            summary: self.warnings,
+            glossaries: self.glossaries,
+            terms: self.terms,
+            sentences: self.sentences,
+            origins: self.origins,
+            names_in_summary: self.names_in_summary,
+            profile_definitions: self.profile_definitions,
+            has_short_gap: self.has_short_gap,
+            searched: self.bounds,
+            matrix: self.matrix,
+            reports: self.reports,
+            untested: self.untested,
+            gate: request.gate.clone(),
+            judged,
+            ..ModelCheckResults::default()
+        };
+        results.selected = results.select(&request.properties);
+        results.record_gaps();
+        results
     }
 }
