@@ -266,7 +266,7 @@ impl Scenario {
         profile: &Profile,
     ) -> Vec<Result<Reversal, Untried>> {
         let paths: Vec<_> = entries.iter().map(|entry| entry.path.clone()).collect();
-        // Another client changes many settings and rules at once, so a run with it cannot show which one matters.
+        // Another client differs in many settings and rules, so a run with it cannot show which one matters.
         if CLIENT_KEYS.iter().any(|key| paths[0].key.ends_with(key)) {
             return vec![Err(Untried::Kept(display_key(&paths)))];
         }

@@ -126,6 +126,17 @@ fn a_base_decides_whom_commits_wait_for_under_an_older_version() {
 }
 
 #[test]
+fn a_base_keeps_the_fixes_that_do_not_replace_it() {
+    let lab = lab();
+    lab.write("same.toml", "base = 'post-4485'");
+    let options = "--rule same.toml --profile kafka-0.10.2 --set fixed=KAFKA-7128,produce-stall";
+    let line = format!("isrlab replay produce-stall {options} --no-files --format json");
+
+    let results = lab.run_line(&line).json();
+    assert_eq!(results["cells"][0]["metrics"]["records_failed"]["max"], 0.0);
+}
+
+#[test]
 fn a_base_cannot_replace_a_profile_that_is_only_a_rule() {
     let lab = lab();
     for command in [

@@ -261,8 +261,9 @@ impl Blueprint {
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&adapted)) {
             adapted = adapted.with_shared_rule(adapted.name(), own.rule.clone());
             // A fix can replace the version's rule for the ISR, but not the user's choice of a base.
+            // Restoring the base brings back its defect `produce-stall`, so the other fixes apply again.
             if let Some(base) = own.rule.base() {
-                adapted = adapted.with_isr_profile(base);
+                adapted = self.with_defects(&adapted.with_isr_profile(base));
             }
         }
         Ok(adapted)
