@@ -117,6 +117,19 @@ fn a_byte_order_mark_before_a_setting_is_refused() {
 }
 
 #[test]
+fn a_prefix_has_no_effect_in_a_clients_own_file() {
+    let lab = lab();
+    lab.write("file", "acks=1\nproducer.acks=all\n");
+    assert_eq!(applied(&lab, "file"), "producer.app.acks=1");
+
+    lab.write("file", "key.serializer=a\nproducer.acks=all\n");
+    lab.run_line("isrlab init").code(0);
+    lab.run_line("isrlab replay mine.toml --properties file --strict --no-files")
+        .code(3)
+        .out_has("remove the prefix");
+}
+
+#[test]
 fn the_other_names_decide_who_gets_a_shared_setting() {
     let lab = lab();
     let [producer, consumer] = ["producer.app", "consumer.reader"]

@@ -40,6 +40,7 @@ const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.ro
 
 // The reasons why a setting is unused.
 const HIDDEN: &str = "Kafka has hidden its value";
+const OWN_PREFIX: &str = "a client ignores this prefix in its own file; remove the prefix";
 pub(super) const AMBIGUOUS: &str = "the file fits both a broker and a client, and only the brokers got it; \
     add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
 
@@ -140,12 +141,26 @@ impl FileReader<'_> {
             }
             None if is_topic_file(entries) => return Err(topic_error(file)),
             None => {
+                self.remove_prefixed(entries, file);
                 self.translate_names(entries, is_broker, file);
                 let owners = file_owners(entries);
                 self.add_entries(section, &owners, file)?
             }
         };
         Ok(used + usize::from(has_release))
+    }
+
+    /// Removes and reports a setting such as `producer.acks`, if the other settings show that the file is a producer's.
+    fn remove_prefixed(&mut self, entries: &mut Vec<Entry>, file: &str) {
+        let owners = file_owners(entries);
+        let has_own_prefix = |entry: &mut Entry| {
+            let (readers, name) = owners_and_name(entry, &owners, self.scenario);
+            name != entry.name && readers == owners
+        };
+        for entry in entries.extract_if(.., has_own_prefix) {
+            self.account
+                .note_unused(&entry.name, &entry.place(file), OWN_PREFIX);
+        }
     }
 
     /// Reports a setting that the brokers get, although the user may have meant it for the clients.
