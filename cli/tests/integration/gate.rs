@@ -132,6 +132,33 @@ fn a_fault_of_a_broker_counts_with_a_replica_or_a_controller() {
 }
 
 #[test]
+fn a_record_must_meet_the_fault_that_given_names() {
+    let other_fault =
+        "fault = [{ name = 'f2', kind = 'pause', broker = 2, at = '5s', for = '1s' }, ";
+    for (given, code) in [
+        ("fault('f1')", 3),
+        ("fault('f2')", 0),
+        ("fault('f1') && fault('f2')", 3),
+        ("fault('f1') || fault('f2')", 0),
+    ] {
+        let with_given = format!("given = '{}', holds =", given.replace('\'', "\""));
+        let edits = [("fault = [", other_fault), ("holds =", &with_given)];
+        let got = replay("crash-without-replica", &edits, "").code(code);
+        assert_eq!(got.out.contains("that `given` needs"), code == 3, "{given}");
+    }
+}
+
+#[test]
+fn a_reassignment_to_the_same_replicas_has_not_happened() {
+    let crash = "kind = \"crash\", broker = 5, at = \"10s\", restart.after = \"30s\"";
+    for (replicas, code) in [("1, 2, 3", 3), ("1, 2, 4", 0)] {
+        let reassign = format!("kind = 'reassignment', replicas = [{replicas}], at = '10s'");
+        let got = replay("crash-without-replica", &[(crash, &reassign)], "").code(code);
+        assert_eq!(got.out.contains("already had those replicas"), code == 3);
+    }
+}
+
+#[test]
 fn one_seed_in_which_a_record_meets_the_fault_is_enough() {
     // One record a second meets a pause of 100 ms in about one seed of ten.
     let edits = [

@@ -3,6 +3,7 @@
 //! For example, a limit on the wait of records holds trivially if the producer was idle during the only fault.
 //! This module reports such a check as not tested.
 
+use isrlab_scenarios::Expectation;
 use isrlab_scenarios::file::Producer;
 use isrlab_sim::summary::RunSummary;
 
@@ -12,15 +13,23 @@ use crate::{Cell, Check, CheckId, Lack, Status};
 pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check]) {
     for check in checks {
         if check.status == Status::Held && limits_untouched_waits(cell, summary, &check.id) {
-            check.skip(
-                "no record met a fault: none was offered or waited in an affected partition while a fault was active",
-            );
+            let expectation = match check.id {
+                CheckId::Expectation(index) => Some(&cell.scenario.expectations()[index]),
+                _ => None,
+            };
+            let fault = if expectation.is_some_and(Expectation::names_a_fault) {
+                "a fault that `given` needs"
+            } else {
+                "a fault"
+            };
+
+            check.skip(format!(
+                "no record met {fault}: none was offered or waited in an affected partition while it was active"
+            ));
             check.lacks = Some(Lack::Records);
             check.advice =
                 "a load that runs during the fault, with partition = \"round-robin\" or a higher rate".into();
-            if let CheckId::Expectation(index) = check.id
-                && let Some(subject) = cell.scenario.expectations()[index].subject()
-            {
+            if let Some(subject) = expectation.and_then(Expectation::subject) {
                 check.evidence.insert_str(0, &format!("{subject}: "));
             }
         }
@@ -31,7 +40,7 @@ pub(crate) fn skip_limits(cell: &Cell, summary: &RunSummary, checks: &mut [Check
 fn limits_untouched_waits(cell: &Cell, summary: &RunSummary, id: &CheckId) -> bool {
     match id {
         CheckId::Expectation(index) => cell.scenario.expectations()[*index].misses_faults(summary),
-        CheckId::Invariant(name) if summary.history.misses_faults => cell
+        CheckId::Invariant(name) if summary.history.misses_faults() => cell
             .spec
             .invariants
             .iter()

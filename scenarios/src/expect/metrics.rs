@@ -167,6 +167,19 @@ impl ParsedCondition<RunQuantity> {
         truth(&self.expression, summary, read) != Interval::TRUE
     }
 
+    /// Whether the run proves the condition, if only the faults count that a record has met.
+    pub(super) fn is_proven_by_met_faults(
+        &self,
+        summary: &RunSummary,
+        met_faults: &[bool],
+    ) -> bool {
+        let read = |quantity| match quantity {
+            RunQuantity::Fault(index) if met_faults.get(index) == Some(&false) => Interval::FALSE,
+            _ => truth(&Expression::Quantity(quantity), summary, proven),
+        };
+        Interval::of(&self.expression, &read) == Interval::TRUE
+    }
+
     /// Whether the condition is false in every run in which all these metrics are 0.
     pub(crate) fn requires_any(&self, ids: &[MetricId]) -> bool {
         let read = |metric: &Metric, _: &_| {

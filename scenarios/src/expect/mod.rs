@@ -205,13 +205,30 @@ impl Expectation {
     }
 
     /// Whether it is an upper limit on waits or failures, and no record of its subject met a fault of the scenario.
+    ///
+    /// If `given` names faults, the records must meet those. Another fault says nothing about them.
     pub fn misses_faults(&self, summary: &RunSummary) -> bool {
         let ExpectationTest::Metrics { condition, subset } = &self.check else {
             return false;
         };
         let selected = subset.as_ref().map(|subset| summary.select(subset));
-        let summary = selected.as_ref().unwrap_or(summary);
-        summary.history.misses_faults && condition.needs_records_in_fault(summary)
+        let subject = selected.as_ref().unwrap_or(summary);
+
+        let met_faults = &subject.history.met_faults;
+        let misses_given = self
+            .given
+            .as_ref()
+            .is_some_and(|given| !given.is_proven_by_met_faults(summary, met_faults));
+        (subject.history.misses_faults() || misses_given)
+            && condition.needs_records_in_fault(subject)
+    }
+
+    /// Whether its `given` names a fault.
+    pub fn names_a_fault(&self) -> bool {
+        self.given
+            .iter()
+            .flat_map(|given| given.expression.quantities())
+            .any(|quantity| matches!(quantity, RunQuantity::Fault(_)))
     }
 
     /// Whether its `given` is not proven, and names a fault that did not happen in this run.
@@ -247,12 +264,7 @@ impl Expectation {
             ExpectationTest::Events(check) => check.expects_a_change(),
             _ => true,
         };
-        let names_a_fault = self
-            .given
-            .iter()
-            .flat_map(|given| given.expression.quantities())
-            .any(|quantity| matches!(quantity, RunQuantity::Fault(_)));
-        names_a_fault || describes_course
+        self.names_a_fault() || describes_course
     }
 
     /// Whether the time after a cluster's recovery can decide the result, as for a total, a rate or a percentile.

@@ -1,42 +1,35 @@
-//! Finds out which producers had a record that met a fault. The waits of the others say nothing about the faults.
+//! Finds out which faults the records of each producer met. Their waits say nothing about the other faults.
 //!
 //! A record *meets* a fault if it is offered or waits while the fault is active.
 
 use std::ops::Range;
 
-use super::CheckerConfig;
+use super::{CheckerConfig, ProducerFindings};
 use crate::engine::SimTime;
 use crate::event::{PartitionIndex, Scope, Stream};
 use crate::spec::Node;
 
-/// The faults, and the producers that have not met any so far.
+/// The periods of the faults, and the producers that have met them so far.
 #[derive(Clone, Debug)]
 pub(super) struct Exposure {
-    /// The periods with an active fault for each partition, in order and without overlaps.
-    /// The whole list is emptied once every producer has met a fault.
-    periods: Vec<Vec<Range<SimTime>>>,
-    /// For each producer, whether its records have missed all faults so far. False in a scenario without faults.
-    pub misses: Vec<bool>,
+    /// For each fault and partition, the periods in which the fault was active there, in order and without overlaps.
+    /// A fault has no partitions before it starts, and gets no more periods once every producer has met it.
+    periods: Vec<Vec<Vec<Range<SimTime>>>>,
+    /// For each producer, the faults that have started, and that its records have not met.
+    awaited: Vec<Vec<usize>>,
+    /// For each producer and fault, whether a record has met the fault.
+    pub met_faults: Vec<Vec<bool>>,
 }
 
 impl Exposure {
     pub(super) fn new(config: &CheckerConfig) -> Self {
-        let has_faults = !config.faults.is_empty();
-        let partitions = if has_faults {
-            config.partitions.len()
-        } else {
-            0
-        };
+        let faults = config.faults.len();
+        let producers = config.producers.len();
         Exposure {
-            periods: vec![Vec::new(); partitions],
-            misses: vec![has_faults; config.producers.len()],
+            periods: vec![Vec::new(); faults],
+            awaited: vec![Vec::new(); producers],
+            met_faults: vec![vec![false; faults]; producers],
         }
-    }
-
-    /// Whether the scenario has faults, and no record has met any.
-    pub(super) fn misses_faults(&self) -> bool {
-        let is_watching_faults = !self.periods.is_empty();
-        is_watching_faults && self.misses.iter().all(|&has_missed| has_missed)
     }
 
     /// Handles the start of the fault with this index in `config`.
@@ -50,10 +43,23 @@ impl Exposure {
         let Some(fault) = config.faults.get(index) else {
             return;
         };
+
+        for (awaited, met_faults) in self.awaited.iter_mut().zip(&self.met_faults) {
+            if !met_faults[index] && !awaited.contains(&index) {
+                awaited.push(index);
+            }
+        }
+        let of_fault = &mut self.periods[index];
+        if self.met_faults.iter().all(|met_faults| met_faults[index]) {
+            of_fault.clear();
+            return;
+        }
+        of_fault.resize(config.partitions.len(), Vec::new());
+
         let end = fault.length.map_or(SimTime::MAX, |length| now + length);
         let is_of_brokers = matches!(scope, Scope::Brokers(_) | Scope::Links { .. });
 
-        for (partition, periods) in PartitionIndex::enumerate(&mut self.periods) {
+        for (partition, periods) in PartitionIndex::enumerate(of_fault) {
             // A fault of brokers or links counts only for the partitions that depend on them.
             let replicas = &config.partitions[partition].brokers;
             let is_bystander = |node: &Node| match node {
@@ -74,18 +80,22 @@ impl Exposure {
     /// Handles a record of `stream` whose wait has ended.
     #[inline]
     pub(super) fn on_wait(&mut self, stream: Stream, wait: Range<SimTime>) {
-        if !self.misses[stream.producer as usize] {
-            return;
-        }
-
-        let periods = &self.periods[stream.partition];
-        let latest = periods.iter().rfind(|period| period.start <= wait.end);
-        if latest.is_some_and(|period| wait.start < period.end) {
-            self.misses[stream.producer as usize] = false;
-            let have_all_met_one = !self.misses.contains(&true);
-            if have_all_met_one {
-                self.periods = Vec::new();
-            }
-        }
+        let producer = stream.producer as usize;
+        self.awaited[producer].retain(|&fault| {
+            let periods = &self.periods[fault][stream.partition];
+            let latest = periods.iter().rfind(|period| period.start <= wait.end);
+            let is_met = latest.is_some_and(|period| wait.start < period.end);
+            self.met_faults[producer][fault] = is_met;
+            !is_met
+        });
     }
+}
+
+/// Returns for each of `count` faults whether a record of any of the `producers` met it.
+pub(super) fn met_by_any<'a>(
+    producers: impl Iterator<Item = &'a ProducerFindings> + Clone,
+    count: usize,
+) -> Vec<bool> {
+    let is_met = |fault: usize| producers.clone().any(|producer| producer.met_faults[fault]);
+    (0..count).map(is_met).collect()
 }

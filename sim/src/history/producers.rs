@@ -24,8 +24,8 @@ pub struct ProducerFindings {
     pub appended: u64,
     /// The producer's share of a loss is not known, so `records` may count lost records as kept.
     pub has_unknown_losses: bool,
-    /// The scenario has faults, but none of its records was offered or waited while one was active.
-    pub misses_faults: bool,
+    /// Like [`super::Findings::met_faults`], for its own records.
+    pub met_faults: Vec<bool>,
     /// See [`super::Outages::has_missed_failures`].
     pub has_missed_failures: bool,
     /// How long its records waited.

@@ -676,6 +676,9 @@ impl Cluster {
             FaultEffect::Admin(OperatorCommand::Elect(..) | OperatorCommand::PreferLeader(..)) => {
                 "no election was needed, the wanted replica was not eligible, or this version has no such command"
             }
+            FaultEffect::Admin(OperatorCommand::Reassign(_)) => {
+                "the partitions already had those replicas, or the controller refused the request"
+            }
             FaultEffect::Admin(_) => "the controller refused the request",
 
             FaultEffect::Brokers(_, DeleteCheckpoints) => {

@@ -195,7 +195,8 @@ impl Cluster {
         self.begin_operation(index, Work::Restarts(work), skipped);
     }
 
-    /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one.
+    /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one, or if every
+    /// partition already has its target.
     fn reassign(&mut self, index: u32, moves: &Reassignment, observer: &mut dyn Observer) -> bool {
         let pending: Vec<(_, Vec<_>)> = moves
             .targets
@@ -206,13 +207,19 @@ impl Cluster {
             })
             .collect();
 
+        let has_targets = pending.iter().all(|(partition, target)| {
+            let state = self.controller.state().partition(*partition);
+            state.is_some_and(|state| !state.is_reassigning() && state.replicas.iter().eq(target))
+        });
+
         // Without a limit, all moves begin now, and need no operator.
         let Some(concurrency) = moves.concurrency else {
-            return pending.iter().all(|(partition, brokers)| {
+            let is_accepted = pending.iter().all(|(partition, brokers)| {
                 self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
                     controller.reassign(*partition, brokers).is_ok()
                 })
             });
+            return is_accepted && !has_targets;
         };
 
         let work = Moves {
@@ -221,7 +228,7 @@ impl Cluster {
             moving: Vec::new(),
         };
         self.begin_operation(index, Work::Moves(work), moves.skipped);
-        true
+        !has_targets
     }
 
     /// Creates the operator of the fault with this index. `skipped` counts the partitions that it leaves out.
