@@ -249,6 +249,25 @@ fn lost_data_is_a_cause_only_if_the_version_cannot_survive_it() {
 }
 
 #[test]
+fn truncation_is_no_suspect_for_records_of_the_same_epoch() {
+    let text = r#"
+        title = "A leader rewrites its log in the same epoch, while its follower is down"
+        duration = "30s"
+        brokers = 2
+        compare = "equal-leo"
+        settings = { min.insync.replicas = 2, replica.lag.time.max.ms = "1s", zookeeper.session.timeout.ms = "6s" }
+        topic = [{ name = "a", replicas = [[1, 2]] }]
+        producer = [{ name = "p", rate = "10/s", acks = "all", request.timeout.ms = "2s" }]
+        fault = [
+          { name = "power", kind = "power-loss", broker = 1, at = "1.5s", restart.after = "1s", unflushed = "10s" },
+          { name = "crash", kind = "crash", broker = 2, at = "1.6s", restart.after = "19s" },
+        ]
+        "#;
+    // The loss, the divergence, and the follower that lacks the new records.
+    assert_eq!(causes(text), ["power-loss"; 3]);
+}
+
+#[test]
 fn a_share_partition_that_forgets_deleted_records_does_not_stall() {
     let text = include_str!("../../library/open-bugs/deleted-in-flight.toml");
     assert_fixed(text, "deleted-in-flight", "forgotten-proposal");

@@ -15,7 +15,7 @@
 //! To recognise another Kafka bug, add a function to [`RULES`].
 
 use super::loss::{Loss, allowance};
-use super::replicas::{Affected, EventIndex, Removed, Tenure};
+use super::replicas::{Affected, EventIndex, Removed, Replicas, Tenure};
 use crate::event::{Cause, Removal};
 use crate::suspects::{Clue, suspected_cause};
 use isrlab_protocol::profile::Defect;
@@ -163,7 +163,15 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
         let covers_future_records = assumed.span.end == Offset::MAX;
         span.stint <= assumed.span.stint || (has_deleted && covers_future_records)
     });
-    let latest = replicas.kept_wrongly.iter().chain(assumed).rfind(applies)?;
+
+    // No rule of truncation can tell apart two records that have the same offset and leader epoch.
+    let kept = replicas.kept_wrongly.iter().filter(|kept| {
+        let mut faults = replicas
+            .removals(kept.span)
+            .filter(|removed| removed.is_by_fault());
+        !faults.any(|fault| continues_epoch(replicas, fault, span.stint))
+    });
+    let latest = kept.chain(assumed).rfind(applies)?;
     Some(latest.cause)
 }
 
@@ -210,27 +218,11 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
         return false;
     }
 
-    // A broker that leads again after a restart, without an election, keeps its leader epoch.
-    let mut later = replicas
-        .tenures
-        .iter()
-        .filter(|tenure| tenure.event_index > fault.event_index);
-    let led_again = later
-        .next()
-        .is_some_and(|next| next.begins_to_lead && next.broker == fault.broker);
     let log = replicas.log(leader);
-
     if destroyed.stint == span.stint {
         // The lost records are the originals that the fault destroyed. Check that the new leader has the replacements.
-        let next_election = later.find(|tenure| !tenure.begins_to_lead);
-        let stint_at_election = next_election.and_then(|election| election.newest_stint);
-        let is_rewritten = |stint: StintId| {
-            destroyed.stint < stint && stint_at_election.is_some_and(|newest| stint <= newest)
-        };
-        led_again
-            && log
-                .between(destroyed.start, destroyed.end)
-                .any(|held| is_rewritten(held.stint))
+        log.between(destroyed.start, destroyed.end)
+            .any(|held| continues_epoch(replicas, fault, held.stint))
     } else {
         // The lost records are the replacements. Check that the new leader kept the originals.
         let kept_too_long = replicas.removals(destroyed).any(|removed| {
@@ -238,8 +230,28 @@ fn led_to_rewrite(loss: &Loss, fault: &Removed, leader: i32) -> bool {
                 removed.broker == leader && removed.event_index > fault.event_index;
             is_later_by_leader && (removed.is_by_fault() || removed.event_index > loss.dropped_at)
         });
-        log.overlaps(destroyed) || (led_again && kept_too_long)
+        log.overlaps(destroyed) || (leads_again(replicas, fault) && kept_too_long)
     }
+}
+
+/// Whether the broker of `fault` led again after its restart without an election, and so kept its leader epoch.
+fn leads_again(replicas: &Replicas, fault: &Removed) -> bool {
+    let mut tenures = replicas.tenures.iter();
+    let next = tenures.find(|tenure| tenure.event_index > fault.event_index);
+    next.is_some_and(|next| next.begins_to_lead && next.broker == fault.broker)
+}
+
+/// Whether the broker of `fault` [led again](leads_again), and began `stint` before the next election.
+fn continues_epoch(replicas: &Replicas, fault: &Removed, stint: StintId) -> bool {
+    let mut elections = replicas
+        .tenures
+        .iter()
+        .filter(|tenure| !tenure.begins_to_lead);
+    let next_election = elections.find(|election| election.event_index > fault.event_index);
+    let stint_at_election = next_election.and_then(|election| election.newest_stint);
+    leads_again(replicas, fault)
+        && fault.span.stint < stint
+        && stint_at_election.is_some_and(|newest| stint <= newest)
 }
 
 /// Matches if a Kafka bug let an earlier election choose a broker without the lost records. That election put the
