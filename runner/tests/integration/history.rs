@@ -88,6 +88,27 @@ proptest! {
     }
 }
 
+#[test]
+fn a_producer_has_an_open_outage_that_began_with_a_short_wait() {
+    let text = r#"
+        title = "The last record reaches a former leader after the load has ended"
+        duration = "2s"
+        brokers = 2
+        topic = [{ name = "a", replicas = [[1, 2]] }]
+        link.producer.latency = "100ms"
+        fault = [{ name = "stop", kind = "shutdown", broker = 1, at = "1.8s" }]
+
+        [[producer]]
+        name = "p"
+        arrivals = { kind = "recorded", times = ["0s", "1.95s"] }
+        retries = 0
+        enable.idempotence = false
+        "#;
+    let summary = Case(Scenario::parse(text, "case.toml").unwrap()).run(&mut NoObserver, None);
+    let own = summary.select(&Subset::Producers(0..1));
+    assert!(MetricId::ProduceWaitMsMax.metric().has_open_wait(&own));
+}
+
 fn shared_partition() -> Scenario {
     Scenario::parse(
         include_str!("naive/cases/shared-partition.toml"),

@@ -252,14 +252,11 @@ impl Findings {
             }
         }
 
-        // An outage that never ended is theirs if one of them still waited at its end.
-        let end = |timeline: &Timeline| timeline.listed().last().map(|outage| outage.until);
         let mut open_outages = self.open_outages.clone();
         open_outages.retain(|partition| {
-            let of_all = &self.outages.observed.partitions[partition.index()];
-            observed
-                .get(partition)
-                .is_some_and(|own| end(own) == end(of_all))
+            producers
+                .iter()
+                .any(|producer| producer.open_outages.binary_search(partition).is_ok())
         });
 
         // The two lists must have the same partitions in the same order.

@@ -26,6 +26,8 @@ pub struct ProducerFindings {
     pub has_unknown_losses: bool,
     /// Like [`super::Findings::met_faults`], for its own records.
     pub met_faults: Vec<bool>,
+    /// Those of [`super::Findings::open_outages`] in which its own records still waited, in ascending order.
+    pub open_outages: Vec<PartitionIndex>,
     /// See [`super::Outages::has_missed_failures`].
     pub has_missed_failures: bool,
     /// How long its records waited.
