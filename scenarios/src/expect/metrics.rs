@@ -167,7 +167,9 @@ impl ParsedCondition<RunQuantity> {
         truth(&self.expression, summary, read) != Interval::TRUE
     }
 
-    /// Whether the run proves the condition, if only the faults count that a record has met.
+    /// Like [`Self::is_proven`], but `fault("NAME")` is true only if a record met that fault.
+    ///
+    /// `met_faults` has an entry for each fault, or none if the run did not track them.
     pub(super) fn is_proven_by_met_faults(
         &self,
         summary: &RunSummary,

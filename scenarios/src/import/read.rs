@@ -141,6 +141,7 @@ impl FileReader<'_> {
             }
             None if is_topic_file(entries) => return Err(topic_error(file)),
             None => {
+                // This comes first, because the translation of a librdkafka name can add a prefix.
                 self.remove_prefixed(entries, file);
                 self.translate_names(entries, is_broker, file);
                 let owners = file_owners(entries);

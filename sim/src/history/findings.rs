@@ -216,6 +216,7 @@ impl Findings {
     pub(crate) fn of_producers(&self, producers: &[&ProducerFindings]) -> Findings {
         let impaired = &self.outages.impaired.partitions;
         let mut observed: BTreeMap<PartitionIndex, Timeline> = BTreeMap::new();
+        let mut open_outages = Vec::new();
         let mut records = RecordCounts::default();
         let mut outages = Outages {
             threshold: self.outages.threshold,
@@ -234,6 +235,7 @@ impl Findings {
             records.duplicated += counts.duplicated;
 
             let waits = &producer.waits;
+            open_outages.extend(&producer.open_outages);
             outages.has_missed_failures |= producer.has_missed_failures;
             outages.is_measured |= waits.is_measured && self.outages.is_measured;
             outages.has_application_records |= waits.wait_max.is_some();
@@ -252,12 +254,8 @@ impl Findings {
             }
         }
 
-        let mut open_outages = self.open_outages.clone();
-        open_outages.retain(|partition| {
-            producers
-                .iter()
-                .any(|producer| producer.open_outages.binary_search(partition).is_ok())
-        });
+        open_outages.sort_unstable();
+        open_outages.dedup();
 
         // The two lists must have the same partitions in the same order.
         for (partition, timeline) in observed {

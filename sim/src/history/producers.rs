@@ -26,7 +26,7 @@ pub struct ProducerFindings {
     pub has_unknown_losses: bool,
     /// Like [`super::Findings::met_faults`], for its own records.
     pub met_faults: Vec<bool>,
-    /// Those of [`super::Findings::open_outages`] in which its own records still waited, in ascending order.
+    /// The partitions in which an outage of its own records never ended.
     pub open_outages: Vec<PartitionIndex>,
     /// See [`super::Outages::has_missed_failures`].
     pub has_missed_failures: bool,

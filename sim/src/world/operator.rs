@@ -207,7 +207,7 @@ impl Cluster {
             })
             .collect();
 
-        let has_targets = pending.iter().all(|(partition, target)| {
+        let moves_nothing = pending.iter().all(|(partition, target)| {
             let state = self.controller.state().partition(*partition);
             state.is_some_and(|state| !state.is_reassigning() && state.replicas.iter().eq(target))
         });
@@ -219,7 +219,7 @@ impl Cluster {
                     controller.reassign(*partition, brokers).is_ok()
                 })
             });
-            return is_accepted && !has_targets;
+            return is_accepted && !moves_nothing;
         };
 
         let work = Moves {
@@ -228,7 +228,7 @@ impl Cluster {
             moving: Vec::new(),
         };
         self.begin_operation(index, Work::Moves(work), moves.skipped);
-        !has_targets
+        !moves_nothing
     }
 
     /// Creates the operator of the fault with this index. `skipped` counts the partitions that it leaves out.
