@@ -281,7 +281,9 @@ fn kind_of(body: &Body) -> &'static str {
         Body::ShareFetchResponse(response) if response.bytes > 0 => "records",
         Body::Fetch(_) | Body::ShareFetch(_) => "fetch",
         Body::Heartbeat { .. } => "heartbeat",
-        Body::AlterPartition { .. } | Body::MetadataUpdate(_) => "metadata",
+        Body::AlterPartition { .. } | Body::AssignReplicasToDirs(_) | Body::MetadataUpdate(_) => {
+            "metadata"
+        }
         _ => "other",
     }
 }

@@ -58,6 +58,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "slow-leader",
             "acks-one-loses",
             "kip-966-last-replica",
+            "new-disk-clears-elr",
         ],
     ),
     (
@@ -68,6 +69,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "stale-fetch-offset",
             "stale-min-isr",
             "cleared-elr",
+            "new-disk-not-elected",
             "stuck-reassignment",
             "removed-last-leader",
             "renumbered-duplicates",

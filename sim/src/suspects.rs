@@ -21,6 +21,8 @@ pub(crate) enum Clue {
     CountedRemovedReplica,
     /// A change of `min.insync.replicas` cleared an ELR that the partition later needed.
     ElrCleared,
+    /// The report of a new disk cleared an ELR that the partition later needed.
+    ElrClearedByNewDisk,
     /// An unclean election passed over a replica that the ELR lacked, because partition 0 has too few replicas.
     ElrCappedByPartition0,
     /// A reassignment completed, and left fewer than `min.insync.replicas` replicas that can be elected.
@@ -110,6 +112,8 @@ pub(crate) fn suspect(clue: impl Into<Clue>, defects: Defects) -> Option<Defect>
         LastMemberDeletedLog => Kafka14424,
         Node(ElrHasRemovedReplicas) | ElectedRemovedReplica => RemovedReplicaElected,
         ElrCleared => ClearedElr,
+        ElrClearedByNewDisk => if_present(NewDiskClearsElr)?,
+        Node(OfflineWithNewDisk) => if_present(NewDiskNotElected)?,
         ElrCappedByPartition0 => MinIsrOfPartition0,
         CompletedBelowMinIsr => if_present(ReassignedBelowMinIsr)?,
         Node(ReplicaAddedAndRemoved | ReassignmentReplaced) => if_present(StuckReassignment)?,

@@ -26,7 +26,7 @@ pub(crate) enum RequestChannel {
     Metadata,
     /// Fetches and offset queries to this leader.
     Fetch(BrokerIndex),
-    /// Registrations and heartbeats.
+    /// Registrations, heartbeats and reports of a directory. The search chooses when a broker sends each.
     Session,
 }
 
@@ -236,6 +236,7 @@ impl fmt::Display for ClusterStep {
             ClusterStep::Timer(id, BrokerTimer::Heartbeat(_)) => ("heartbeat", vec![id]),
             ClusterStep::Timer(id, BrokerTimer::Register) => ("register", vec![id]),
             ClusterStep::Timer(id, BrokerTimer::AlterPartition) => ("propose", vec![id]),
+            ClusterStep::Timer(id, BrokerTimer::AssignReplicas) => ("report-directory", vec![id]),
             ClusterStep::Timer(id, _) => ("retry", vec![id]),
             ClusterStep::Fence(id) | ClusterStep::Expire(id) | ClusterStep::Elect(id) => {
                 (self.into(), vec![id])

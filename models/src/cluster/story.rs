@@ -179,6 +179,9 @@ fn cause(from: &State, step: ClusterStep) -> String {
         ClusterStep::Timer(_, BrokerTimer::AlterPartition) => {
             format!("{node} repeats its ISR proposal")
         }
+        ClusterStep::Timer(_, BrokerTimer::AssignReplicas) => {
+            format!("{node} reports its new directory")
+        }
         ClusterStep::Timer(..) => format!("{node} fetches again after a backoff"),
     }
 }

@@ -65,7 +65,8 @@ pub(crate) const SEARCHES: &[SurveySearch] = pairs! {
     "kip-497-shrink-at-once": "--profile kafka-2.7 --min-isr 1 --lag-timeouts 1 --every-order",
         "--defect kip-497-shrink-at-once" => "";
     "last-replica": "--disk-losses 1 --fencings 1", "--profile kafka-3.5" => "";
-    // Its control is `last-replica-fixed`.
+    // The control of these two is `last-replica-fixed`.
+    "new-disk-clears-elr": "--disk-losses 1 --fencings 1", "--profile kafka-4.2";
     "no-unclean-check": "--disk-losses 1 --fencings 1", "--defect no-unclean-check";
     "no-epoch-start-check": "--disk-losses 1 --fencings 1 --delays 1", "--defect no-epoch-start-check" => "";
     "no-high-watermark-check": "--min-isr 1 --lag-timeouts 1 --records 2 --delays 2",

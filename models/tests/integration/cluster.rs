@@ -7,7 +7,7 @@ use isrlab_protocol::Profile;
 use crate::command::results;
 
 /// Rules of the survey, and a property that each must violate.
-const SMALL: [(&str, &str); 13] = [
+const SMALL: [(&str, &str); 14] = [
     ("removed-replica-elected", "committed-is-kept"),
     ("cleared-elr", "recovers"),
     ("stale-min-isr", "candidates-complete"),
@@ -17,6 +17,7 @@ const SMALL: [(&str, &str); 13] = [
     ("kip-101", "committed-is-kept"),
     ("kip-497-shrink-at-once", "candidates-complete"),
     ("last-replica", "committed-is-kept"),
+    ("new-disk-clears-elr", "committed-is-kept"),
     ("no-unclean-check", "committed-is-kept"),
     ("no-epoch-start-check", "candidates-complete"),
     ("no-high-watermark-check", "candidates-complete"),

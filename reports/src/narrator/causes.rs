@@ -283,6 +283,10 @@ impl<'a> Causes<'a> {
                 format!("Broker {broker} is shutting down, and hands over its partitions first."),
                 self.of_failure(at, broker),
             ),
+            IsrAuthor::Controller(ControllerOperation::AssignDirectory) => because(
+                format!("Broker {broker} has reported a new disk, which its registration lacks."),
+                self.of_failure(at, broker),
+            ),
             IsrAuthor::REASSIGNMENT => vec![REASSIGNED.to_owned()],
             IsrAuthor::PREFERRED_ELECTION => {
                 vec!["The controller ran an election of preferred leaders.".to_owned()]

@@ -182,7 +182,8 @@ fn describe_stall(cause: Cause) -> &'static str {
         _ if blocks_isr_changes(cause) => "the leader can no longer change the ISR",
         Cause::Defect(Kafka12996) => "a follower gives the partition up",
         Cause::Defect(Kafka16452) => "the elected broker fails to lead",
-        Cause::Defect(ClearedElr) => "no replica is eligible to lead any more",
+        Cause::Defect(ClearedElr | NewDiskClearsElr) => "no replica is eligible to lead any more",
+        Cause::Defect(NewDiskNotElected) => "no election follows the report of the new disk",
         Cause::Defect(RemovedLastLeader) => {
             "the controller fails with an exception, and a broker cannot return"
         }

@@ -202,6 +202,7 @@ pub fn page_of(bug: Cause) -> String {
         Cause::Defect(Defect::UnregisteredLeader) => {
             "leads.md#a-restarted-leader-commits-before-it-has-registered"
         }
+        Cause::Defect(Defect::NewDiskClearsElr) => "new-disk-clears-elr.md",
         Cause::Defect(Defect::UnassignedIsrMember) => "fuzzing.md#with-zookeeper",
         Cause::Defect(defect) if Defect::WITH_PROPOSED_FIX.contains(&defect) => {
             &format!("{}.md", defect.name().to_lowercase())

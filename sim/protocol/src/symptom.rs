@@ -75,6 +75,8 @@ pub enum Symptom {
     LastKnownLeaderRemoved,
     /// The partition is offline, and its stored last known leader is −1.
     LastKnownLeaderIsNobody,
+    /// The partition is offline although a replica can be elected, and a replica has reported a new disk.
+    OfflineWithNewDisk,
     /// An unclean election put a fenced broker into the ISR.
     UncleanLeaderIsFenced,
     /// An unclean election put a broker into the ISR that is not a replica.

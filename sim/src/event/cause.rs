@@ -116,7 +116,7 @@ impl Cause {
             Cause::LastReplicaStanding => (
                 "KIP-966",
                 "The last member of the ISR lost records in a power loss or with its disk, and then led without them. \
-                 Eligible leader replicas guard against that. New clusters have them from Kafka 4.1 on.",
+                 Eligible leader replicas guard against that, but against a lost disk only from Kafka 4.3 on.",
             ),
             Cause::OwnFormula => (
                 "own-formula",

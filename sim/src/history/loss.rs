@@ -186,7 +186,9 @@ impl<'a> Loss<'a> {
             .find(|removed| removed.event_index == event_index)
     }
 
-    /// Returns the broker that had the records until it followed the last known leader, which lacked them.
+    /// Returns a broker that could have saved the records, if the controller elected the last known leader instead.
+    ///
+    /// That broker still had the records after the election. It truncated them when it followed the new leader.
     pub(super) fn passed_over(&self) -> Option<i32> {
         let is_last_resort = self
             .elections
@@ -196,6 +198,7 @@ impl<'a> Loss<'a> {
         let truncation = removals.find(|removed| {
             removed.event_index > self.dropped_at
                 && matches!(removed.reason, Removal::Truncation(_))
+                && self.held_until(removed.broker) == Some(removed.event_index)
         })?;
         is_last_resort.then_some(truncation.broker)
     }

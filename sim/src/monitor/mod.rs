@@ -531,7 +531,9 @@ impl Monitor {
                 partition,
                 span,
             }),
-            NodeEvent::Stalled(partition, symptom) => out.stalled(partition, symptom),
+            NodeEvent::Stalled(partition, symptom) => {
+                out.stalled(partition, self.suspects[partition].clue_of(symptom));
+            }
             NodeEvent::Violated {
                 partition,
                 property,
@@ -599,7 +601,10 @@ impl Monitor {
         symptoms: &[Symptom],
         out: &mut Reporter<'_>,
     ) {
-        let suspect = symptoms.iter().find_map(|&symptom| out.suspect(symptom));
+        let suspects = &self.suspects[partition];
+        let suspect = symptoms
+            .iter()
+            .find_map(|&symptom| out.suspect(suspects.clue_of(symptom)));
         let cause = suspect.map_or(Cause::Unknown, Cause::Defect);
         self.partitions[partition]
             .membership

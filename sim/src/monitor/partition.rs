@@ -126,7 +126,7 @@ pub(super) struct Transition {
     /// Whether a leader was elected that may lack committed records.
     pub is_unclean: bool,
     /// The author that the controller has named.
-    author: IsrAuthor,
+    pub author: IsrAuthor,
     /// The replicas have changed, or the old ISR has a member that is no replica.
     is_reassigning: bool,
     /// A reassignment has replaced the whole ISR with replicas that were no candidates.

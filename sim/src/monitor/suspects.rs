@@ -11,10 +11,12 @@ use std::ops::Range;
 
 use super::partition::{PartitionRecord, Transition};
 use super::{Monitor, Reporter};
-use crate::event::{Cause, Evidence, Removal, Span};
+use crate::event::{Cause, Evidence, IsrAuthor, Removal, Span};
 use crate::suspects::{Clue, suspect};
 use isrlab_protocol::controller::kraft::{PartitionState, RestartRule};
-use isrlab_protocol::controller::{BrokerIndex, ControllerRules, PartitionIndex};
+use isrlab_protocol::controller::{
+    BrokerIndex, ControllerOperation, ControllerRules, PartitionIndex,
+};
 use isrlab_protocol::node::{LogShortening, REPLICAS_MAX, Replica, Symptom};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Offset, ReplicaSet, ReplicaSlot};
@@ -37,6 +39,8 @@ pub(super) struct Suspects {
     pub removed_elr: ReplicaSet,
     /// The members that a change of `min.insync.replicas` took from the ELR, while the ISR is too small.
     cleared_elr: ReplicaSet,
+    /// The members that the report of a new disk took from the ELR, while the ISR is too small.
+    cleared_by_new_disk: ReplicaSet,
     /// The replicas that the ELR lacks because partition 0 has too few replicas.
     capped_elr: ReplicaSet,
     /// By slot: the partition epochs of its latest stay in the ELR.
@@ -59,6 +63,17 @@ impl Suspects {
         self.unproposed = self.unproposed.without(followers);
     }
 
+    /// Returns the clue that a node's `symptom` gives, in view of the partition's history.
+    ///
+    /// A partition with an ELR would not wait for a new disk. So if a report has cleared the ELR, that comes first.
+    pub(super) fn clue_of(&self, symptom: Symptom) -> Clue {
+        if symptom == Symptom::OfflineWithNewDisk && !self.cleared_by_new_disk.is_empty() {
+            Clue::ElrClearedByNewDisk
+        } else {
+            symptom.into()
+        }
+    }
+
     /// Notes which replicas join or leave the ELR in this partition epoch.
     fn track_elr_stays(&mut self, old_elr: ReplicaSet, new_elr: ReplicaSet, partition_epoch: i32) {
         for slot in new_elr.without(old_elr).iter() {
@@ -78,6 +93,8 @@ impl Suspects {
             Some(Clue::ElectedRemovedReplica)
         } else if passes_over(self.cleared_elr) {
             Some(Clue::ElrCleared)
+        } else if passes_over(self.cleared_by_new_disk) {
+            Some(Clue::ElrClearedByNewDisk)
         } else if passes_over(self.capped_elr) {
             Some(Clue::ElrCappedByPartition0)
         } else if self.stale_members.contains(slot) {
@@ -208,9 +225,22 @@ impl Monitor {
         }
         suspects.stale_members = suspects.stale_members.intersection(isr);
 
+        // A later record of the same report can restore the ELR.
+        let dropped = record.elr.without(elr).without(isr);
+        if change.author == IsrAuthor::Controller(ControllerOperation::AssignDirectory)
+            && !dropped.is_empty()
+        {
+            suspects.cleared_by_new_disk = suspects.cleared_by_new_disk.union(dropped);
+            if isr.is_empty() {
+                out.stalled(partition, Clue::ElrClearedByNewDisk);
+            }
+        }
+        suspects.cleared_by_new_disk = suspects.cleared_by_new_disk.without(isr.union(elr));
+
         // A correct ELR would be empty now, so no member is missing from it.
         if change.is_unclean || isr.len() as u32 >= min_isr {
             suspects.cleared_elr = ReplicaSet::EMPTY;
+            suspects.cleared_by_new_disk = ReplicaSet::EMPTY;
             suspects.capped_elr = ReplicaSet::EMPTY;
         } else if is_capped {
             suspects.capped_elr = suspects.capped_elr.union(record.isr).union(record.elr);

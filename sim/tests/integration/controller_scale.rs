@@ -26,6 +26,7 @@ fn allocations_depend_only_on_the_changes() {
     let mut controller = KraftController::new(rules, ControllerSettings::default());
     for broker in 0..BROKERS {
         let registration = BrokerRegistration {
+            directory: Default::default(),
             broker: BrokerIndex(broker),
             incarnation: 1,
             previous_epoch: None,

@@ -9,6 +9,8 @@ named_enum! {
         Unfence = "unfence",
         /// A broker's process registers.
         Register = "register",
+        /// A broker reports the log directory of a new disk.
+        AssignDirectory = "assign-directory",
         /// A broker has asked for a controlled shutdown.
         Shutdown = "shutdown",
         /// A reassignment starts, advances or is cancelled.

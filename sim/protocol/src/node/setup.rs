@@ -6,7 +6,8 @@
 
 use super::{CLOCK_AT_START_MS, Config, PartitionConfig, REPLICAS_MAX};
 use crate::controller::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, DirectoryId,
+    TopicSettings,
 };
 use crate::controller::{BrokerIndex, Controller, PartitionIndex};
 use crate::{LogOffsets, Offset, PartitionLeader, ReplicaSet, TimeMs};
@@ -64,6 +65,7 @@ fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
                 broker,
                 incarnation: 0,
                 previous_epoch: None,
+                directory: DirectoryId::default(),
             };
             controller
                 .register_broker(TimeMs::ZERO, &registration)

@@ -163,6 +163,12 @@ described_enum! {
     DeletedInFlight, "deleted-in-flight",
         "A share partition keeps using the offsets of deleted records. It can deliver them, move its start offset \
          back to them, or wait for them and deliver nothing more.";
+    NewDiskNotElected, "new-disk-not-elected",
+        "A broker with a new disk cannot be elected until it has reported its log directory. That report starts no \
+         election, so the partition stays offline until another event does (KRaft from 3.7 on).";
+    NewDiskClearsElr, "new-disk-clears-elr",
+        "When a broker reports a new disk, the controller forgets which replicas can safely lead. It can then elect \
+         the last leader with an empty log. Kafka 4.3 has the fix.";
     // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
@@ -180,7 +186,7 @@ described_enum! {
 
 impl Defect {
     /// The bugs for which `docs/findings` proposes a fix. [`Fix::All`] removes them.
-    pub const WITH_PROPOSED_FIX: [Defect; 17] = [
+    pub const WITH_PROPOSED_FIX: [Defect; 18] = [
         Defect::Kafka14359,
         Defect::ForgottenProposal,
         Defect::LateProposal,
@@ -198,6 +204,7 @@ impl Defect {
         Defect::ReassignedBelowMinIsr,
         Defect::UnassignedIsrMember,
         Defect::DeletedInFlight,
+        Defect::NewDiskNotElected,
     ];
 
     /// Whether a release of Kafka has this defect. The others are unsafe variants that show why a rule is needed.
@@ -280,6 +287,9 @@ impl Defect {
             }
             Defect::Kafka18138 => {
                 matches!(profile.controller, ControllerRules::Kraft(rules) if rules.sessions == SessionRule::Heartbeat)
+            }
+            Defect::NewDiskNotElected | Defect::NewDiskClearsElr => {
+                profile.controller.assignment_rule().is_some()
             }
             Defect::Kafka20034 => profile.share.is_some_and(|rules| rules.reports_lag()),
             Defect::Kafka1097 => {

@@ -393,6 +393,10 @@ impl Profile {
                 rules.min_isr_change_fences_leaders =
                     rules.min_isr_change_clears_elr && !defects.contains(Defect::StaleMinIsr);
 
+                rules.assignment_clears_elr = defects.contains(Defect::NewDiskClearsElr);
+                rules.elects_after_assignment =
+                    rules.assignment.is_some() && !defects.contains(Defect::NewDiskNotElected);
+
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 rules.failover_drops_sessions = defects.contains(Defect::Kafka18138);
                 if defects.contains(Defect::NoUncleanCheck) {

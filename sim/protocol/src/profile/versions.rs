@@ -217,7 +217,8 @@ impl Profile {
                 defects = profile.defects.without(&[Kafka9672]);
             }
             "kafka-3.1", "The high watermark advances as soon as the controller has approved a smaller ISR \
-                          (KAFKA-13091).", {
+                          (KAFKA-13091). A controlled shutdown that fails ends after 10 s instead of 15 s.", {
+                controller = zookeeper(3, 1);
                 defects = profile.defects.without(&[Kafka13091]);
             }
             "kafka-3.2", "No change to replication.", {
@@ -253,12 +254,13 @@ impl Profile {
             }
             "kafka-3.7", "The high watermark stops while the ISR is below min.insync.replicas (KAFKA-15583), which \
                           counts at most the number of replicas. Brokers name the new leader when they refuse a \
-                          request (KIP-951).", {
+                          request (KIP-951). KRaft elects a broker with a new disk only after it has reported its log \
+                          directory (KIP-858).", {
                 controller = kraft(3, 7);
                 high_watermark_frozen_below_min_isr = true;
                 min_isr_capped_by_replicas = true;
                 sends_leader_hints = true;
-                defects = profile.defects.with(&[Kafka19996]).without(&[Kafka15221, Kafka15510]);
+                defects = profile.defects.with(&[Kafka19996, NewDiskNotElected]).without(&[Kafka15221, Kafka15510]);
             }
             "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \
                           broker can lead after it has lost its checkpoint (KAFKA-16452).", {
@@ -269,10 +271,10 @@ impl Profile {
                 });
                 defects = profile.defects.without(&[Kafka16452]);
             }
-            "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
-                          ZooKeeper.", {
+            "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. A broker can report a new disk \
+                          before it has registered. The last version with ZooKeeper.", {
                 controller = kraft(3, 9);
-                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected, RemovedLastLeader, MinIsrOfPartition0]);
+                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected, RemovedLastLeader, MinIsrOfPartition0, NewDiskClearsElr]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
                           controlled shutdown. It repeats a failed heartbeat or registration after the heartbeat \
@@ -285,8 +287,8 @@ impl Profile {
                 defects = profile.defects.with(&[Kafka19476, DeletedInFlight, StaleMinIsr, ClearedElr]);
             }
             "kafka-4.1", "New clusters use eligible leader replicas: a replica that left an ISR below \
-                          min.insync.replicas can still be elected without losing data. A share partition has \
-                          2,000 record locks instead of 200.", {
+                          min.insync.replicas can still be elected without losing data. Before 4.3, a new disk ends \
+                          that protection. A share partition has 2,000 record locks instead of 200.", {
                 controller = kraft(4, 1);
                 share = Some(ShareRules::Kafka41);
                 defects = profile.defects.without(&[Kafka19522]);
@@ -298,10 +300,11 @@ impl Profile {
                 defects = profile.defects.without(&[Kafka19476]);
             }
             "kafka-4.3", "A reassignment ends as soon as the added replicas are in the ISR, unless it removes more \
-                          replicas than it adds. A share group can have its own delivery limit and lock limit.", {
+                          replicas than it adds. A new disk no longer empties the eligible leader replicas. A share \
+                          group can have its own delivery limit and lock limit.", {
                 controller = kraft(4, 3);
                 share = Some(ShareRules::Kafka43);
-                defects = profile.defects.with(&[ReassignedBelowMinIsr]);
+                defects = profile.defects.with(&[ReassignedBelowMinIsr]).without(&[NewDiskClearsElr]);
             }
             "kafka-4.4", "No change to replication. A write can no longer lower the persisted start offset of a share \
                           group.", {
@@ -356,6 +359,8 @@ const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
                 StuckReassignment,
                 RemovedReplicaElected,
                 RemovedLastLeader,
+                NewDiskNotElected,
+                NewDiskClearsElr,
             ]),
         ..*with_kraft
     }

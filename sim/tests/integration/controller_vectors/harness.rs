@@ -100,6 +100,7 @@ impl Harness {
                 previous_broker_epoch,
             } => {
                 let registration = BrokerRegistration {
+                    directory: Default::default(),
                     broker: broker_id(*broker),
                     incarnation: *incarnation,
                     previous_epoch: (*previous_broker_epoch != -1)

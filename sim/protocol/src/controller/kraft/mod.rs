@@ -10,6 +10,7 @@
 mod alter_partition;
 mod broker;
 mod checks;
+mod directory;
 mod election;
 mod error;
 mod index;
@@ -30,6 +31,7 @@ pub use alter_partition::{AlterPartitionData, IsrMember};
 pub use broker::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatResponse,
 };
+pub use directory::{AssignReplicasToDirs, Directories, DirectoryId, SenderEpoch};
 pub use election::ManualElection;
 pub use error::ControllerError;
 use index::Index;
@@ -40,7 +42,9 @@ pub(crate) use progress::{Duty, Occasion};
 pub(crate) use record::label;
 pub use record::{MetadataChange, MetadataRecord, TopicSetting};
 pub(super) use requested::RequestedReplicas;
-pub use rules::{KraftRules, ReassignmentRule, RestartRule, SessionRule, ShrinkRule};
+pub use rules::{
+    AssignmentRule, KraftRules, ReassignmentRule, RestartRule, SessionRule, ShrinkRule,
+};
 pub use task::ControllerSettings;
 use task::Tasks;
 use topic::Topic;
@@ -217,28 +221,48 @@ impl KraftController {
         election: Election,
         transition: BrokerTransition,
     ) -> Result<Option<PartitionState>, ControllerError> {
+        self.build_change_under(&self.rules, partition, wanted, election, transition)
+    }
+
+    /// Like [`Self::build_change`], with other `rules` than the controller's own.
+    fn build_change_under(
+        &self,
+        rules: &KraftRules,
+        partition: PartitionIndex,
+        wanted: PartitionState,
+        election: Election,
+        transition: BrokerTransition,
+    ) -> Result<Option<PartitionState>, ControllerError> {
         let old = &self.partitions[partition];
         let builder = PartitionChangeBuilder {
-            rules: &self.rules,
+            rules,
             old: &old.state,
             election,
             min_isr: self.min_isr(old.topic, partition),
             elr_min_isr: self.min_isr(old.topic, old.capped_by),
             restarted: transition.restarted,
         };
+        let is_replica = |broker: BrokerIndex| old.state.replicas.contains(&broker);
         let may_lead = |broker: BrokerIndex| {
             let candidate = Some(broker);
             candidate != transition.leaving
                 && candidate != transition.restarted
                 && (candidate == transition.arriving || self.is_active(broker))
+                // Any other broker has no directory to look up, which is the error below.
+                && (self.has_online_directory(&old.state, broker) || !is_replica(broker))
         };
 
-        let new = builder.build(wanted, may_lead);
-        let leader = new.as_ref().and_then(|state| state.leader);
-        if leader.is_some_and(|leader| !old.state.replicas.contains(&leader) && may_lead(leader)) {
+        let Some(mut new) = builder.build(wanted, may_lead) else {
+            return Ok(None);
+        };
+        if new
+            .leader
+            .is_some_and(|leader| !is_replica(leader) && may_lead(leader))
+        {
             return Err(ControllerError::UnknownServerError);
         }
-        Ok(new)
+        self.place_replicas(&mut new, &old.state.replicas);
+        Ok(Some(new))
     }
 
     /// Writes the result of [`Self::build_change`], or returns its error. Returns whether anything changed.

@@ -13,7 +13,7 @@ use crate::controller::{BrokerIndex, PartitionIndex};
 /// The event after which an offline partition is judged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Occasion {
-    /// A broker has registered, was fenced or unfenced, or has begun to shut down.
+    /// A broker has registered, was fenced or unfenced, has begun to shut down, or has reported its directory.
     BrokerChange,
     /// Any other event. An unclean election may then wait for its periodic task.
     Other,
@@ -125,8 +125,9 @@ impl KraftController {
 
     /// Whether a partition is offline although the controller may elect one of its replicas.
     ///
-    /// A leader must be unfenced, and not shutting down (KIP-841). It comes from the ISR. If that is empty, it comes
-    /// from the ELR. If that is empty too, it is the last known leader (KIP-966). An unclean election takes any replica.
+    /// A leader must be unfenced, and not shutting down (KIP-841). Its replica must be in a directory that its broker
+    /// has registered (KIP-858). It comes from the ISR. If that is empty, it comes from the ELR. If that is empty too,
+    /// it is the last known leader (KIP-966). An unclean election takes any replica.
     pub(crate) fn misses_election(&self, partition: PartitionIndex, occasion: Occasion) -> bool {
         let offline = self.partition(partition);
         let Some(state) = offline.filter(|state| state.leader.is_none()) else {
@@ -153,8 +154,10 @@ impl KraftController {
             }
         };
         let is_available = |replica: BrokerIndex| {
-            self.broker(replica)
-                .is_some_and(|broker| !broker.fenced && !broker.in_controlled_shutdown)
+            self.broker(replica).is_some_and(|broker| {
+                let is_online = broker.directory == state.directories.of(replica);
+                is_online && !broker.fenced && !broker.in_controlled_shutdown
+            })
         };
         state
             .replicas

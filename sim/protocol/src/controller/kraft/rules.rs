@@ -49,6 +49,16 @@ pub enum SessionRule {
     Heartbeat,
 }
 
+/// The broker epoch with which a broker reports the directory of a new disk (`AssignmentsManager`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum AssignmentRule {
+    /// The epoch of its own process. So the report fails until that process has registered (3.7 and 3.8).
+    EpochOfProcess,
+    /// The epoch in its metadata. So a process that cannot register yet reports with the epoch of the previous
+    /// process (3.9 on).
+    EpochInMetadata,
+}
+
 /// The rules in which KRaft controllers of different versions differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct KraftRules {
@@ -99,6 +109,13 @@ pub struct KraftRules {
     pub fences_by_old_state: bool,
     /// After a failover, a broker has no session until its next heartbeat (KAFKA-18138).
     pub failover_drops_sessions: bool,
+    /// How a broker reports a new log directory; `None` before directories had ids (KIP-858, 3.7).
+    pub assignment: Option<AssignmentRule>,
+    /// The report of a directory empties the ELR (the defect `new-disk-clears-elr`).
+    pub assignment_clears_elr: bool,
+    /// An election for the offline partitions follows the report of a directory. This is the proposed fix for
+    /// `new-disk-not-elected`.
+    pub elects_after_assignment: bool,
 }
 
 impl KraftRules {
@@ -140,6 +157,9 @@ const V3_3: KraftRules = KraftRules {
     alter_partition_version: 2,
     fences_by_old_state: false,
     failover_drops_sessions: false,
+    assignment: None,
+    assignment_clears_elr: false,
+    elects_after_assignment: false,
 };
 
 const V3_5: KraftRules = KraftRules {
@@ -154,6 +174,7 @@ const V3_6: KraftRules = KraftRules {
 
 const V3_7: KraftRules = KraftRules {
     registration_change_forgets_offset: true,
+    assignment: Some(AssignmentRule::EpochOfProcess),
     ..V3_6
 };
 
@@ -167,6 +188,8 @@ const V3_9: KraftRules = KraftRules {
     elects_dead_last_known_leader: true,
     removed_replicas_stay_eligible: true,
     tries_removed_last_leader: true,
+    assignment: Some(AssignmentRule::EpochInMetadata),
+    assignment_clears_elr: true,
     ..V3_8
 };
 
@@ -188,5 +211,6 @@ const V4_1: KraftRules = KraftRules {
 
 const V4_3: KraftRules = KraftRules {
     reassignment: ReassignmentRule::AddedUnlessFewer,
+    assignment_clears_elr: false,
     ..V4_1
 };

@@ -134,6 +134,7 @@ impl Cluster {
         let known = self.controller.broker(BrokerIndex(broker));
         let previous_epoch = known.filter(|_| was_clean).map(|known| known.epoch);
         let registration = BrokerRegistration {
+            directory: Default::default(),
             broker: BrokerIndex(broker),
             incarnation: self.incarnation,
             previous_epoch,
@@ -191,6 +192,7 @@ impl Cluster {
                     return;
                 };
                 let registration = BrokerRegistration {
+                    directory: Default::default(),
                     broker,
                     incarnation,
                     previous_epoch: None,
@@ -520,6 +522,7 @@ fn with_partition(
     controller.next_offset = 10;
     for broker in 0..3 {
         controller.brokers.push(Some(BrokerState {
+            directory: Default::default(),
             epoch: broker.into(),
             incarnation: 0,
             fenced: broker == 2,

@@ -206,7 +206,7 @@ impl KraftController {
     ) -> Result<Vec<PartitionState>, ControllerError> {
         let new_partition = |replicas: &&[BrokerIndex]| {
             self.check_assignment(replicas)?;
-            let state = PartitionState {
+            let mut state = PartitionState {
                 replicas: (*replicas).into(),
                 isr: replicas
                     .iter()
@@ -215,6 +215,7 @@ impl KraftController {
                     .collect(),
                 ..PartitionState::default()
             };
+            self.place_replicas(&mut state, &[]);
 
             match state.isr.first() {
                 Some(leader) if replicas.len() == replication_factor => Ok(PartitionState {

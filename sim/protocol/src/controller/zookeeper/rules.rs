@@ -29,6 +29,9 @@ pub struct ZooKeeperRules {
     /// A controlled shutdown looks for new leaders in the order of the ISR, not in that of the
     /// assignment (up to 0.9).
     pub(crate) shutdown_in_isr_order: bool,
+    /// A broker also backs off after its last failed attempt at a controlled shutdown, before it stops
+    /// (`KafkaServer.controlledShutdown` up to 3.0).
+    pub(crate) backs_off_after_last_attempt: bool,
     /// A restarted broker waits until its old session has expired. From 0.9 on it exits instead,
     /// and must be started again.
     pub(crate) waits_for_old_session: bool,
@@ -73,6 +76,7 @@ impl ZooKeeperRules {
             detects_bounces: version >= 202,
             removes_dead_at_start: version >= 203,
             shutdown_in_isr_order: version < 10,
+            backs_off_after_last_attempt: version < 301,
             waits_for_old_session: version < 9,
             replaces_reassignments: version >= 204,
             // Two numbers cannot tell 0.10.1 from 0.10.0, so the table of versions sets it there.

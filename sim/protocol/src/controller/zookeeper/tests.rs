@@ -52,6 +52,7 @@ fn register(
     incarnation: u32,
 ) -> Result<BrokerEpoch, ControllerError> {
     let registration = BrokerRegistration {
+        directory: Default::default(),
         broker: BrokerIndex(broker),
         incarnation,
         previous_epoch: None,

@@ -42,9 +42,11 @@ impl Changes {
 
 /// Returns the kind of event in which `author` has changed a partition.
 fn occasion_of(author: IsrAuthor) -> Occasion {
-    use ControllerOperation::{Fence, Register, Shutdown, Unfence};
+    use ControllerOperation::{AssignDirectory, Fence, Register, Shutdown, Unfence};
     match author {
-        IsrAuthor::Controller(Fence | Register | Shutdown | Unfence) => Occasion::BrokerChange,
+        IsrAuthor::Controller(AssignDirectory | Fence | Register | Shutdown | Unfence) => {
+            Occasion::BrokerChange
+        }
         _ => Occasion::Other,
     }
 }
@@ -181,10 +183,15 @@ fn verify_duties(controller: &mut Controller, changes: &Changes, cx: &mut Contex
     for (duty, was_done) in controller.take_duties() {
         let checked = Checked::of(Property::ControllerActs, was_done);
         match duty {
-            Duty::Change(partition) => cx.report_with(partition, checked, |_| {
+            Duty::Change(partition) => {
                 let state = controller.partition(partition);
-                state.map_or_else(Vec::new, symptoms_of_missed_change)
-            }),
+                cx.report_with(partition, checked, |_| {
+                    state.map_or_else(Vec::new, symptoms_of_missed_change)
+                });
+                if !was_done && state.is_some_and(is_offline_with_new_disk) {
+                    cx.emit(NodeEvent::Stalled(partition, Symptom::OfflineWithNewDisk));
+                }
+            }
             // A guarantee holds for the whole cluster, so any partition can carry that result.
             Duty::Shutdown(_) if was_done => cx.report(PartitionIndex(0), checked),
             Duty::Shutdown(broker) => cx.emit(NodeEvent::ShutdownMissed(broker)),
@@ -202,7 +209,12 @@ fn symptoms_of_missed_change(state: &PartitionState) -> Vec<Symptom> {
             state.adding.iter().any(is_removed),
             Symptom::ReplicaAddedAndRemoved,
         ),
+        (is_offline_with_new_disk(state), Symptom::OfflineWithNewDisk),
     ])
+}
+
+fn is_offline_with_new_disk(state: &PartitionState) -> bool {
+    state.leader.is_none() && state.directories.has_new_disk()
 }
 
 /// Returns the symptoms whose conditions are true, in the same order.

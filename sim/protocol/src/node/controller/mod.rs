@@ -284,6 +284,17 @@ impl ControllerNode {
                     results: results.collect(),
                 }
             }
+            Body::AssignReplicasToDirs(request) => {
+                // Only the brokers of a KRaft cluster send this request.
+                let Controller::Kraft(controller) = &mut self.state else {
+                    return;
+                };
+                self.author = IsrAuthor::Controller(ControllerOperation::AssignDirectory);
+                Body::AssignReplicasToDirsResponse {
+                    response: available.and_then(|()| controller.assign_replicas_to_dirs(&request)),
+                    partitions: request.partitions,
+                }
+            }
             Body::FetchMetadata(offset) => {
                 self.on_metadata_fetch(broker, generation, offset, cx);
                 return;
