@@ -33,6 +33,8 @@ pub(crate) struct RecordedPartitionState {
     pub isr: Vec<i32>,
     /// The eligible leader replicas: those outside the ISR that the controller may still elect.
     pub elr: Vec<i32>,
+    /// The broker whose report of a new log directory has caused this state.
+    pub reported_by: Option<i32>,
 }
 
 impl RecordedPartitionState {
@@ -171,6 +173,20 @@ impl PartitionMetadata {
         self.states.last().expect("there is a first state")
     }
 
+    /// Whether the partition is offline, and its last change was the report of a new directory by the broker that it
+    /// waits for. That is the last member of the ISR, or the last leader if the ISR and the ELR are empty.
+    pub(crate) fn awaits_new_disk(&self) -> bool {
+        let state = self.state();
+        let Some(reporter) = state.reported_by else {
+            return false;
+        };
+
+        let last_leader = self.states.iter().rev().find_map(|state| state.leader);
+        let is_last_resort =
+            state.isr.is_empty() && state.elr.is_empty() && last_leader == Some(reporter);
+        state.leader.is_none() && (state.isr.contains(&reporter) || is_last_resort)
+    }
+
     /// Returns the start with the highest epoch. As in the simulator, its broker has the role `leader of`.
     pub(crate) fn latest_leader(&self) -> LeaderStart {
         let latest = self.leader_starts.iter().max_by_key(|start| start.epoch);
@@ -204,6 +220,7 @@ impl PartitionMetadata {
                 removing: list("removingReplicas", &old.removing),
                 isr: list("isr", &old.isr),
                 elr: list("elr", &old.elr),
+                reported_by: reporter(line, &old.replicas),
             });
         }
     }
@@ -237,6 +254,22 @@ fn new_value<'a>(line: &'a str, field: &str) -> Option<&'a str> {
     let (_, change) = line.split_once(&format!(" {field}: "))?;
     let (_, new) = change.split_once(" ->")?;
     Some(new)
+}
+
+/// Returns the broker among `replicas` whose directory a change replaces, as in `directories: [a, b] -> [a, c]`.
+///
+/// A reassignment changes the directories too, but is no report.
+fn reporter(line: &str, replicas: &[i32]) -> Option<i32> {
+    if new_value(line, "replicas").is_some() {
+        return None;
+    }
+
+    let (_, change) = line.split_once(" directories: [")?;
+    let (old, rest) = change.split_once("] -> [")?;
+    let (new, _) = rest.split_once(']')?;
+    let mut pairs = old.split(", ").zip(new.split(", "));
+    let changed = pairs.position(|(old_id, new_id)| old_id != new_id)?;
+    replicas.get(changed).copied()
 }
 
 /// Parses the list at the start of a text, such as ` [1, 2], …`.

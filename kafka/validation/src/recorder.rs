@@ -192,14 +192,48 @@ fn partition_events(
 
 /// Returns each fencing and unfencing in the log of the KRaft controller.
 fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64, RecordedEvent)> {
-    lines(run, log).filter_map(|(at_ms, line)| {
-        let broker = number_after(line, "broker ")? as i32;
-        match number_after(line, ", fenced=")? {
-            1 => Some((at_ms, RecordedEvent::Fenced(broker))),
-            -1 => Some((at_ms, RecordedEvent::Unfenced(broker))),
-            _ => None,
-        }
-    })
+    let parse = fencing_parser(log);
+    lines(run, log).filter_map(move |(at_ms, line)| Some((at_ms, parse(line)?)))
+}
+
+/// Returns the function that finds a fencing or an unfencing in a line of this controller's `log`.
+///
+/// Up to Kafka 3.5, the controller does not log its records. Every log shows which kind it is, because each broker is
+/// unfenced when the cluster starts.
+fn fencing_parser(log: &str) -> fn(&str) -> Option<RecordedEvent> {
+    if log.contains(", fenced=-1") {
+        fencing_in_record
+    } else {
+        fencing_in_decision
+    }
+}
+
+/// Reads a line with a replayed `BrokerRegistrationChangeRecord`.
+fn fencing_in_record(line: &str) -> Option<RecordedEvent> {
+    let broker = number_after(line, "broker ")? as i32;
+    match number_after(line, ", fenced=")? {
+        1 => Some(RecordedEvent::Fenced(broker)),
+        -1 => Some(RecordedEvent::Unfenced(broker)),
+        _ => None,
+    }
+}
+
+/// Reads a line in which the controller decides on a heartbeat or an expired session.
+fn fencing_in_decision(line: &str) -> Option<RecordedEvent> {
+    let broker = number_after(line, "broker ")? as i32;
+    if line.contains("to unfence has been granted") {
+        return Some(RecordedEvent::Unfenced(broker));
+    }
+
+    // A broker is also fenced when it may stop.
+    let fencings = [
+        "because its session has timed out",
+        "been granted fencing",
+        "been granted an immediate shutdown",
+        "to shut down has been granted",
+    ];
+    let is_fencing = fencings.iter().any(|mark| line.contains(mark));
+    is_fencing.then_some(RecordedEvent::Fenced(broker))
 }
 
 /// Collects what the clients have printed and logged.
@@ -279,6 +313,23 @@ fn rejection(error: &str) -> Option<Rejection> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_fencing_counts_once_whether_or_not_the_controller_logs_its_records() {
+        let events = |log: &str| {
+            let found: Vec<_> = log.lines().filter_map(fencing_parser(log)).collect();
+            serde_json::to_string(&found).unwrap()
+        };
+        let decisions = "The request from broker 2 to unfence has been granted\n\
+                         Unfenced broker 2 has requested and been granted a controlled shutdown.\n\
+                         Fencing broker 2 because its session has timed out.\n";
+        let records = "Replayed (brokerId=2, fenced=-1) modifying the registration for broker 2: x\n\
+                       Replayed (brokerId=2, fenced=1) modifying the registration for broker 2: x\n";
+
+        let expected = r#"[{"unfenced":2},{"fenced":2}]"#;
+        assert_eq!(events(decisions), expected);
+        assert_eq!(events(&[decisions, records].concat()), expected);
+    }
 
     #[test]
     fn a_start_lasts_until_the_activation_the_next_fault_or_the_end() {

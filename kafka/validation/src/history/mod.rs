@@ -18,10 +18,11 @@ use std::ops::Range;
 
 use isrlab_protocol::log::History;
 use isrlab_protocol::profile::Defect;
+use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
-    Allowance, Batch, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
+    Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
     PartitionIndex, PartitionReplica, PartitionStatus, RecordEvent, Removal, Span, Stream,
     Truncation,
 };
@@ -92,9 +93,23 @@ pub(crate) fn check(plan: &RealRunPlan, run: &Observations<'_>) -> Findings {
         judge_by_appends(plan, run, &mut findings);
     }
 
+    name_stalls(run, &mut findings);
+
     // Reads of warm-up records, which were sent before the scenario started, are checked but not counted.
     findings.reads.read = findings.reads.read.saturating_sub(warm_up_reads(run));
     findings
+}
+
+/// Names `new-disk-not-elected` as the cause for each partition that it has kept from recovering.
+///
+/// A simulation confirms the cause of a stall by repeating the run. Here the controller's log must show it.
+fn name_stalls(run: &Observations<'_>, findings: &mut Findings) {
+    for violation in &mut findings.violations {
+        let metadata = &run.metadata[violation.partition.index()];
+        if violation.property == Property::Recovers && metadata.awaits_new_disk() {
+            violation.cause = Cause::Defect(Defect::NewDiskNotElected);
+        }
+    }
 }
 
 /// Whether a partition was still committing one producer's records at the end of a run.
@@ -277,6 +292,8 @@ struct PartitionHistory<'a> {
     /// The brokers that are still eligible leader replicas (ELR, KIP-966), although a reassignment has removed them
     /// from the partition's replicas.
     removed_elr: BTreeSet<i32>,
+    /// The brokers that the report of a new disk took from the ELR, and that have not been in the ISR or the ELR since.
+    cleared_elr: BTreeSet<i32>,
 }
 
 impl<'a> PartitionHistory<'a> {
@@ -296,6 +313,7 @@ impl<'a> PartitionHistory<'a> {
             stints: Vec::new(),
             stint_table: History::default(),
             removed_elr: BTreeSet::new(),
+            cleared_elr: BTreeSet::new(),
         }
     }
 
@@ -311,6 +329,7 @@ impl<'a> PartitionHistory<'a> {
         // Only the records that are missing from their offset in the final log need to be traced through the run.
         // `add_final_logs` appends the other records.
         sightings.retain(|copy| leader_log.get(copy.offset as usize) != Some(&copy.key));
+        self.add_dropped_warm_up(&leader_log, &final_keys);
         self.replay(&sightings);
 
         self.now = self.run.window.end;
@@ -363,6 +382,22 @@ impl<'a> PartitionHistory<'a> {
             }
         };
         producers.map(|(_, outcomes)| judge(outcomes)).collect()
+    }
+
+    /// Gives the first replicas the records from before the scenario, if a broker still has some that the last leader
+    /// lacks. The checker then knows how they were lost, and whether the settings allow the two logs to differ.
+    fn add_dropped_warm_up(&mut self, leader_log: &[Key], final_keys: &BTreeMap<i32, Vec<Key>>) {
+        let prefixes = final_keys.values().map(|keys| {
+            let length = keys.iter().take_while(|&&key| key < 0).count();
+            &keys[..length]
+        });
+        let warm_up = prefixes.max_by_key(|keys| keys.len()).unwrap_or_default();
+
+        if !leader_log.starts_with(warm_up) {
+            for &broker in &self.metadata.states[0].replicas {
+                self.set_log(broker, warm_up);
+            }
+        }
     }
 
     /// Emits the events that bring each broker's log to the content found on its disk. The last leader goes first, so
@@ -681,7 +716,24 @@ impl<'a> PartitionHistory<'a> {
         self.removed_elr.retain(|id| new.elr.contains(id));
         let removed = new.elr.iter().filter(|id| !new.replicas.contains(id));
         self.removed_elr.extend(removed);
+        self.track_cleared_elr(old, new);
         self.report_status(new);
+    }
+
+    /// Updates [`Self::cleared_elr`] after a change by the controller.
+    fn track_cleared_elr(&mut self, old: &RecordedPartitionState, new: &RecordedPartitionState) {
+        if new.reported_by.is_some() {
+            self.cleared_elr.extend(&old.elr);
+        }
+
+        // A broker that has lost its own disk would have left the ELR anyway.
+        self.cleared_elr.retain(|id| {
+            !new.isr.contains(id) && !new.elr.contains(id) && new.reported_by != Some(*id)
+        });
+        // A leader that adds a follower can commit again, so earlier members of the ELR may lack records.
+        if new.isr.len() > old.isr.len() {
+            self.cleared_elr.clear();
+        }
     }
 
     /// Reports an election, and whether it may lose records.
@@ -704,6 +756,8 @@ impl<'a> PartitionHistory<'a> {
         }
         if self.removed_elr.contains(&leader) {
             election.defect = Some(Defect::RemovedReplicaElected);
+        } else if !is_clean && self.cleared_elr.iter().any(|id| *id != leader) {
+            election.defect = Some(Defect::NewDiskClearsElr);
         }
         self.emit(Change::Election(election));
     }

@@ -3,6 +3,7 @@
 mod blind;
 mod import;
 mod incidents;
+mod new_disk;
 mod plans;
 mod recordings;
 

@@ -208,6 +208,8 @@ fn the_summary_has_the_tally_of_every_table() {
         "new",
         "misses",
         "rule",
+        "new-disk",
+        "versions",
         "faults",
         "outcomes",
         "capacity",
@@ -256,6 +258,38 @@ fn misses_have_their_documented_results() {
 #[ignore = "slow: .ci/full searches"]
 fn runs_with_and_without_a_rule_have_their_documented_results() {
     assert_is_documented("rule");
+}
+
+#[test]
+#[ignore = "slow: .ci/full searches"]
+fn runs_of_other_versions_have_their_documented_results() {
+    assert_is_documented("versions");
+}
+
+/// Each of these runs shows a rule in which versions differ, and the row shows that rule.
+#[test]
+fn the_rules_of_other_versions_predict_their_recordings() {
+    for (id, rows) in [
+        // A failing shutdown ends after 15 s in 3.0, and after 10 s from 3.1 on.
+        ("shutdown-gives-up-3.0.2", &["leaders"][..]),
+        ("shutdown-gives-up-3.2.3", &["leaders"]),
+        // A resumed broker reads two requests of a closed connection.
+        ("paused-leader-duplicates-4.2.2", &["records_duplicated"]),
+        // The report of a new disk starts no election.
+        (
+            "new-disk-stays-offline-4.3.2",
+            &["leaders", "records_failed"],
+        ),
+        // A process that cannot register yet leaves the ISRs in 4.3, but not in 3.8.
+        ("follower-new-disk-3.8.1", &["election_first_ms"]),
+        ("follower-new-disk-4.3.2", &["election_first_ms"]),
+    ] {
+        let all = load("versions", id).rows(1);
+        for name in rows {
+            let row = all.iter().find(|row| row.name.starts_with(name));
+            assert!(row.expect(name).agrees, "{id}: {row:?}");
+        }
+    }
 }
 
 #[test]
