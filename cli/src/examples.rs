@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
+use isrlab_protocol::properties::Property;
 use isrlab_reports::human;
 use isrlab_reports::story::{Story, Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
@@ -27,7 +28,7 @@ pub(crate) const FOUND: &str = ".found.toml";
 /// Writes each example, and adds its files and its story to `results`.
 /// An example that cannot be shrunk only gets a note. After an interrupt, the finished ones are kept.
 ///
-/// Examples with the same scenario share one file, which has the name and the story of the first.
+/// Examples with the same scenario share one file. It has the name and the story of their loss, or else of the first.
 ///
 /// # Errors
 /// If a file cannot be written.
@@ -83,7 +84,9 @@ fn write_found(
     folder: &mut Folder,
 ) -> Result<(), RunError> {
     let mut files_by_text: BTreeMap<String, String> = BTreeMap::new();
-    for (example, stem) in examples.iter_mut().zip(stems) {
+    let mut named: Vec<_> = examples.iter_mut().zip(stems).collect();
+    named.sort_by_key(|(example, _)| example.finding.id != Property::CommittedIsKept.into());
+    for (example, stem) in named {
         // This can change the example's text, so it comes before the comparison.
         let text_with_story = add_story(plan, example);
         if let Some(shared) = files_by_text.get(&example.text) {

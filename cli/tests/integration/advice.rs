@@ -339,7 +339,7 @@ fn a_search_does_not_report_its_own_producers() {
 /// docs/guides/ci.md warns of this.
 #[test]
 fn an_allowed_bug_hides_a_setting_that_makes_it_likelier() {
-    let allowing = "allow.toml --allow KIP-966";
+    let allowing = "allow.toml --set fixed=all --allow KIP-966";
     replay(allowing).code(0).out_has("records lost 0");
     replay(&format!("{allowing} --set replica.lag.time.max.ms=2s"))
         .code(0)

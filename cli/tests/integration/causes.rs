@@ -339,7 +339,7 @@ fn a_search_of_kafka_without_the_elr_can_allow_kip_966_but_not_a_risky_setting()
         "isrlab fuzz mine.toml --profile kafka-3.9 --seeds 1 --strict --no-shrink --no-files";
     lab.run_line(search).code(1).out_has("--allow KIP-966");
 
-    let allowing = format!("{search} --allow KIP-966");
+    let allowing = format!("{search} --set fixed=all --allow KIP-966");
     lab.run_line(&allowing)
         .code(0)
         .out_has("had a violation that you allow, and so did not test your expectations");
@@ -376,7 +376,7 @@ fn a_rule_gets_no_credit_for_the_end_of_an_outage() {
 fn a_search_names_the_setting_and_offers_no_allowance_for_a_fault() {
     let search = "isrlab fuzz mine.toml --properties one-copy.properties --seeds 20 --strict";
     lab()
-        .run_line(&format!("{search} --no-shrink"))
+        .run_line(&format!("{search} --no-shrink --set fixed=all"))
         .code(1)
         .out_has("try min.insync.replicas=2 (from mine.toml:9) instead of 1 (from one-copy.properties:1)")
         .out_lacks("--allow");

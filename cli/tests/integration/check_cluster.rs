@@ -92,7 +92,7 @@ fn says(lab: &Lab, line: &str, code: i32, parts: &[&str]) {
 #[test]
 fn an_allowed_loss_is_reported_and_fails_only_with_strict() {
     let lab = Lab::new();
-    let line = "check cluster --profile kafka-3.9 --shutdowns 1 --disk-losses 1";
+    let line = "check cluster --profile kafka-3.9 --fixed new-disk-not-elected --shutdowns 1 --disk-losses 1";
     let allowed = "Violated, but allowed: nothing-is-lost";
     for (options, code, part) in [
         ("1 --save run.toml", 0, allowed),

@@ -93,12 +93,19 @@ fn linked_text(target: &str) -> String {
         .to_owned()
 }
 
+fn bugs_in(text: &str) -> Vec<Bug> {
+    let rows = text.lines().filter(|row| row.starts_with("| [`"));
+    rows.map(Bug::parse).collect()
+}
+
+/// Returns the bugs of all tables.
 fn bugs() -> Vec<Bug> {
-    read(LIST)
-        .lines()
-        .filter(|row| row.starts_with("| [`"))
-        .map(Bug::parse)
-        .collect()
+    bugs_in(&read(LIST))
+}
+
+/// Returns the bugs that the latest Kafka version has, which are those before the first section.
+fn open_bugs() -> Vec<Bug> {
+    bugs_in(read(LIST).split("\n## ").next().unwrap())
 }
 
 /// A run on real brokers.
@@ -307,8 +314,7 @@ fn the_list_names_the_evidence_that_exists() {
             .stored_runs()
             .into_iter()
             .partition(|run| run.remedy.is_some());
-        let has_command =
-            bug.page.contains(" --kafka 4.4.0") || bug.page.contains("/findings/run ");
+        let has_command = bug.page.contains(" --kafka 4.") || bug.page.contains("/findings/run ");
         let kinds = [
             ("by hand", !has_command),
             ("command", has_command),
@@ -326,7 +332,7 @@ fn the_list_names_the_evidence_that_exists() {
 
 #[test]
 fn the_numbers_of_bugs_are_those_of_the_list() {
-    let bugs = bugs();
+    let bugs = open_bugs();
     let count = |applies: fn(&Bug) -> bool| bugs.iter().filter(|bug| applies(bug)).count();
     let listed = bugs.len();
     let repeatable = count(Bug::has_command);
@@ -356,7 +362,7 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
 
 #[test]
 fn the_list_is_ordered_by_harm() {
-    let bugs = bugs();
+    let bugs = open_bugs();
     let harms = bugs.iter().map(Bug::harm).dedup().join(", ");
     let expected = "Loss, Resignation, Outage, Wrong replicas, Duplicates, Wrong order, Truncation";
     assert_eq!(harms, expected);

@@ -76,7 +76,12 @@ fn findings_lose_acknowledged_records() {
 fn findings_prevent_recovery() {
     assert_violates(
         "recovers",
-        &["cleared-elr", "stuck-reassignment", "expired-first-attempt"],
+        &[
+            "cleared-elr",
+            "stuck-reassignment",
+            "expired-first-attempt",
+            "new-disk-not-elected",
+        ],
     );
 }
 

@@ -47,7 +47,7 @@ const TOPICS: &str = r#"
 title = "One of three topics loses its records"
 duration = "60s"
 brokers = 2
-compare = "kafka-3.9"
+compare = "kafka-3.6"
 topic = [{ name = "safe", replicas = [1] }, { name = "hit", replicas = [2] }, { name = "idle", replicas = [2] }]
 producer = [
   { name = "apart", topic = "safe", rate = "1/s" },

@@ -71,7 +71,7 @@ fn a_healthy_cluster_acknowledges_its_last_record() {
 }
 
 const OUTAGE_SEARCH: &str = "fuzz allowed-outage.toml --strict --allow stuck-reassignment \
-                             --allow cleared-elr --allow removed-replica-elected";
+                             --allow cleared-elr --allow removed-replica-elected --allow new-disk-clears-elr";
 
 #[test]
 fn a_search_only_counts_a_run_that_is_cut_short() {

@@ -97,7 +97,7 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_the_producer_retries() {
 }
 
 #[test]
-fn a_paused_leader_lets_requests_time_out_and_appends_a_duplicate() {
+fn a_paused_leader_lets_requests_time_out_and_appends_two_duplicates() {
     let mut spec = one_partition("post-4485", 1, 20_000);
     spec.producers[0].settings.request_timeout = ms(1_000);
     spec.producers[0].settings.max_in_flight = 3;
@@ -126,9 +126,8 @@ fn a_paused_leader_lets_requests_time_out_and_appends_a_duplicate() {
         ),
         (3, 3, 0)
     );
-    // The first abandoned request had reached the broker's socket. It is appended, and so is its
-    // retry.
-    assert_eq!(summary.records_appended, 4);
+    // The broker reads two abandoned requests from its socket. They are appended, and so are the three retries.
+    assert_eq!(summary.records_appended, 5);
 }
 
 #[test]

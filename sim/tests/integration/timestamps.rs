@@ -256,15 +256,18 @@ fn retries_reorder_create_time_only_with_several_in_flight() {
     // At 1 s the requests of 985 and 995 ms are in flight and are appended, but their responses
     // stall. On the timeout the producer puts each of the five requests in flight at the front of
     // its queue, oldest first, so they are retried in reverse order. Before them the broker reads
-    // one request from the old connection.
+    // two requests from the old connection.
     let around: Vec<i64> = timestamps
         .stored
         .iter()
         .map(|(_, time)| *time)
         .skip(97)
-        .take(9)
+        .take(10)
         .collect();
-    assert_eq!(around, [975, 985, 995, 1005, 1025, 1015, 1005, 995, 985]);
+    assert_eq!(
+        around,
+        [975, 985, 995, 1005, 1015, 1025, 1015, 1005, 995, 985]
+    );
     assert_eq!(
         (
             summary.timestamps.records_back,

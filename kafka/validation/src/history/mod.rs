@@ -263,6 +263,8 @@ enum LogChangeCause<'a> {
     Changed(&'a RecordedPartitionState, &'a RecordedPartitionState),
     /// A broker began to lead.
     Led(LeaderStart),
+    /// The scenario begins, and the ISR has these records of the warm-up.
+    WarmedUp(&'a [Key]),
     /// The broker with this id lost its disk.
     DiskLost(i32),
     /// A leader appended a record that is missing from that offset in the last leader's final log.
@@ -329,8 +331,7 @@ impl<'a> PartitionHistory<'a> {
         // Only the records that are missing from their offset in the final log need to be traced through the run.
         // `add_final_logs` appends the other records.
         sightings.retain(|copy| leader_log.get(copy.offset as usize) != Some(&copy.key));
-        self.add_dropped_warm_up(&leader_log, &final_keys);
-        self.replay(&sightings);
+        self.replay(&sightings, dropped_warm_up(&leader_log, &final_keys));
 
         self.now = self.run.window.end;
         self.add_final_logs(&leader_log, &final_keys);
@@ -382,22 +383,6 @@ impl<'a> PartitionHistory<'a> {
             }
         };
         producers.map(|(_, outcomes)| judge(outcomes)).collect()
-    }
-
-    /// Gives the first replicas the records from before the scenario, if a broker still has some that the last leader
-    /// lacks. The checker then knows how they were lost, and whether the settings allow the two logs to differ.
-    fn add_dropped_warm_up(&mut self, leader_log: &[Key], final_keys: &BTreeMap<i32, Vec<Key>>) {
-        let prefixes = final_keys.values().map(|keys| {
-            let length = keys.iter().take_while(|&&key| key < 0).count();
-            &keys[..length]
-        });
-        let warm_up = prefixes.max_by_key(|keys| keys.len()).unwrap_or_default();
-
-        if !leader_log.starts_with(warm_up) {
-            for &broker in &self.metadata.states[0].replicas {
-                self.set_log(broker, warm_up);
-            }
-        }
     }
 
     /// Emits the events that bring each broker's log to the content found on its disk. The last leader goes first, so
@@ -593,7 +578,8 @@ impl<'a> PartitionHistory<'a> {
 
     /// Replays the partition's leader changes, ISR changes and disk losses in order of time. This emits the appends and
     /// truncations of the `dropped` records, which clients saw at offsets where the final log lacks them.
-    fn replay(&mut self, dropped: &[Sighting]) {
+    /// `warm_up` is the result of [`dropped_warm_up`].
+    fn replay(&mut self, dropped: &[Sighting], warm_up: Option<&[Key]>) {
         let PartitionMetadata {
             states,
             leader_starts,
@@ -611,8 +597,10 @@ impl<'a> PartitionHistory<'a> {
         let writes = dropped
             .iter()
             .map(|copy| (self.held_at(copy), LogChangeCause::Written(*copy)));
+        let warm_up = warm_up.map(|keys| (self.run.window.start, LogChangeCause::WarmedUp(keys)));
         // The sort is stable, so the steps of one millisecond keep this order.
-        let steps = chain!(changes, starts, losses, writes).sorted_by_key(|(time_ms, _)| *time_ms);
+        let steps =
+            chain!(warm_up, changes, starts, losses, writes).sorted_by_key(|(time_ms, _)| *time_ms);
 
         // Both lists begin with the topic's creation.
         let mut state = &states[0];
@@ -639,6 +627,11 @@ impl<'a> PartitionHistory<'a> {
                         is_starting: false,
                     }));
                     leader = std::cmp::max_by_key(leader, start, |start| start.epoch);
+                }
+                LogChangeCause::WarmedUp(keys) => {
+                    for &broker in &state.isr {
+                        self.set_log(broker, keys);
+                    }
                 }
                 LogChangeCause::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
                 LogChangeCause::Written(copy) => self.write(copy, leader.broker, &state.isr),
@@ -930,6 +923,21 @@ impl<'a> PartitionHistory<'a> {
     fn emit(&mut self, event: impl Into<Event<'static>>) {
         self.events.push((self.now, event.into()));
     }
+}
+
+/// Returns the records from before the scenario, if a broker's final log has some that the last leader's lacks.
+///
+/// The checker must know how those were lost, to decide whether the settings allow the two logs to differ.
+fn dropped_warm_up<'a>(
+    leader_log: &[Key],
+    final_keys: &'a BTreeMap<i32, Vec<Key>>,
+) -> Option<&'a [Key]> {
+    let prefixes = final_keys.values().map(|keys| {
+        let length = keys.iter().take_while(|&&key| key < 0).count();
+        &keys[..length]
+    });
+    let longest = prefixes.max_by_key(|keys| keys.len())?;
+    (!leader_log.starts_with(longest)).then_some(longest)
 }
 
 /// Maps the text of a producer's exception to an error; `None` unless the record itself was rejected as invalid.

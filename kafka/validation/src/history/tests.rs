@@ -47,8 +47,8 @@ struct Case<'a> {
     clients: &'a [Line],
     /// The time and the text of each change by the controller.
     changes: &'a [(i64, &'a str)],
-    /// The time and the offset at which broker 2 begins to lead.
-    second_leader: Option<(i64, Offset)>,
+    /// The time, the broker and the offset of each start of a leader after the first.
+    leader_starts: &'a [(i64, i32, Offset)],
     /// The time and the broker of each disk loss.
     disk_losses: &'a [(i64, i32)],
     /// The keys in the final logs of brokers 1 and 2.
@@ -66,7 +66,7 @@ impl Case<'_> {
         RealRunPlan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap()
     }
 
-    /// Writes the log lines of the controller and of broker 2, and parses them.
+    /// Writes the log lines of the controller and of the leaders, and parses them.
     fn metadata(&self) -> PartitionMetadata {
         let time = |second: i64| format!("[2000-01-01 00:00:{second:02},000]");
         let mut metadata = PartitionMetadata::new(&[1, 2]);
@@ -85,12 +85,12 @@ impl Case<'_> {
         metadata.add_controller_log("t-0", &log.repeat(2));
         assert_eq!(metadata.states.len(), 1 + self.changes.len());
 
-        if let Some((at, offset)) = self.second_leader {
+        for (epoch, &(at, broker, offset)) in (1..).zip(self.leader_starts) {
             let line = format!(
-                "{} INFO [Broker id=2] Leader t-0 starts at leader epoch 1 from offset {offset} with",
+                "{} INFO [Broker id={broker}] Leader t-0 starts at leader epoch {epoch} from offset {offset} with",
                 time(at)
             );
-            metadata.add_broker_log("t-0", 2, &line);
+            metadata.add_broker_log("t-0", broker, &line);
         }
         metadata
     }
@@ -164,7 +164,7 @@ fn second_record_lost() -> Case<'static> {
             },
         ],
         changes: &[(10, FAILOVER)],
-        second_leader: Some((10, 2)),
+        leader_starts: &[(10, 2, 2)],
         logs: [&[-1, 0], &[-1, 0]],
         ..Case::default()
     }
@@ -224,7 +224,7 @@ fn lost_disks_allow_a_loss_from_min_isr_on() {
     let one_disk = Case {
         settings: "'min.insync.replicas' = 2",
         disk_losses: &[(7, 2)],
-        second_leader: Some((10, 0)),
+        leader_starts: &[(10, 2, 0)],
         logs: [&[], &[]],
         ..second_record_lost()
     };
@@ -243,7 +243,7 @@ fn lost_disks_allow_a_loss_from_min_isr_on() {
 fn a_follower_keeps_the_records_while_no_broker_leads() {
     let offline = Case {
         changes: &[],
-        second_leader: None,
+        leader_starts: &[],
         disk_losses: &[(7, 1)],
         logs: [&[], &[-1, 0, 1]],
         ..second_record_lost()
@@ -267,7 +267,7 @@ fn a_record_that_moved_is_kept_but_its_read_is_lost() {
                 offset: 0,
             },
         ],
-        second_leader: Some((10, 0)),
+        leader_starts: &[(10, 2, 0)],
         logs: [&[-1, 0], &[-1, 0]],
         ..second_record_lost()
     };
@@ -302,7 +302,7 @@ fn the_final_logs_show_duplicates_reordering_and_divergence() {
     let with = |logs| {
         Case {
             logs,
-            second_leader: Some((10, 3)),
+            leader_starts: &[(10, 2, 3)],
             ..second_record_lost()
         }
         .violated()
@@ -398,4 +398,65 @@ fn appends_and_refusals_decide_a_recovery_without_acknowledgements() {
     // The producer's own timeouts can explain missing records, and earlier refusals have ended.
     assert_eq!(recovery_without_acks(10, 0..0), Recovery::AwaitingCommit);
     assert_eq!(recovery_without_acks(40, 0..50), Recovery::AwaitingCommit);
+}
+
+/// Broker 2 has stopped for good. Broker 1 loses its disk with the only other copies, and leads again.
+fn leader_with_new_disk() -> Case<'static> {
+    Case {
+        acks: "all",
+        clients: &[
+            Line::Sent { key: 0, at: 1 },
+            Line::Ack {
+                key: 0,
+                at: 1,
+                offset: 1,
+            },
+            Line::Sent { key: 1, at: 25 },
+            Line::Ack {
+                key: 1,
+                at: 25,
+                offset: 0,
+            },
+        ],
+        changes: &[
+            (3, "isr: [1, 2] -> [1], elr: [] -> [2]"),
+            (10, "isr: [1] -> [], leader: 1 -> -1, leaderEpoch: 0 -> 1"),
+            (15, "directories: [a, b] -> [c, b], elr: [2] -> []"),
+            (20, "isr: [] -> [1], leader: -1 -> 1, leaderEpoch: 1 -> 2"),
+        ],
+        leader_starts: &[(20, 1, 0)],
+        disk_losses: &[(5, 1)],
+        logs: [&[1], &[-1, 0]],
+        ..Case::default()
+    }
+}
+
+#[test]
+fn a_stopped_replica_may_keep_records_of_the_warm_up_whose_loss_is_allowed() {
+    assert_eq!(leader_with_new_disk().violated(), [].into());
+}
+
+#[test]
+fn a_loss_after_a_report_has_cleared_the_elr_names_that_bug_and_no_truncation() {
+    let case = Case {
+        settings: "'min.insync.replicas' = 2",
+        ..leader_with_new_disk()
+    };
+    let bug = Cause::Defect(Defect::NewDiskClearsElr);
+    assert_eq!(case.losses(), [(1, bug, None)]);
+    assert_eq!(case.check().losses[0].passed_over, None);
+}
+
+#[test]
+fn only_the_report_of_a_candidate_explains_a_partition_without_a_leader() {
+    let awaits_new_disk = |report| {
+        let changes = &[(3, SHRINK), (10, "leader: 1 -> -1"), (15, report)];
+        let case = Case {
+            changes,
+            ..Case::default()
+        };
+        case.metadata().awaits_new_disk()
+    };
+    assert!(awaits_new_disk("directories: [a, b] -> [c, b]"));
+    assert!(!awaits_new_disk("directories: [a, b] -> [a, c]"));
 }

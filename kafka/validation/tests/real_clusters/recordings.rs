@@ -271,8 +271,8 @@ fn runs_of_other_versions_have_their_documented_results() {
 fn the_rules_of_other_versions_predict_their_recordings() {
     for (id, rows) in [
         // A failing shutdown ends after 15 s in 3.0, and after 10 s from 3.1 on.
-        ("shutdown-gives-up-3.0.2", &["leaders"][..]),
-        ("shutdown-gives-up-3.2.3", &["leaders"]),
+        ("shutdown-gives-up-3.0.2", &["isrs_at_end"][..]),
+        ("shutdown-gives-up-3.2.3", &["isrs_at_end", "leaders"]),
         // A resumed broker reads two requests of a closed connection.
         ("paused-leader-duplicates-4.2.2", &["records_duplicated"]),
         // The report of a new disk starts no election.
