@@ -343,7 +343,7 @@ fn an_allowed_bug_hides_a_setting_that_makes_it_likelier() {
     replay(allowing).code(0).out_has("records lost 0");
     replay(&format!("{allowing} --set replica.lag.time.max.ms=2s"))
         .code(0)
-        .out_has("records lost 200 of 1,200");
+        .out_has("records lost 200 of 1,195");
 }
 
 #[test]

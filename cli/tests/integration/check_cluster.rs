@@ -98,7 +98,7 @@ fn an_allowed_loss_is_reported_and_fails_only_with_strict() {
         ("1 --save run.toml", 0, allowed),
         ("1", 0, "Passed, with 1 warning."),
         ("1 --show story", 0, "Record 1 was acknowledged, but"),
-        ("1 --strict", 1, "kafka-3.9 violates nothing-is-lost"),
+        ("1 --strict", 1, "not-elected violates nothing-is-lost"),
         ("1 --strict --allow nothing-is-lost", 0, allowed),
         ("2 --property nothing-is-lost", 2, "no such property"),
     ] {

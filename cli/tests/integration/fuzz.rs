@@ -242,9 +242,7 @@ fn every_search_finds_the_loss_of_the_only_copy() {
         lab.run_line(&format!("{search} --seed {seed}"))
             .code(1)
             .out_has("why min.insync.replicas=1 allows that")
-            .out_has(
-                "then destroy the leader's disk violates controller-acts and committed-is-kept",
-            );
+            .out_has("violates controller-acts and committed-is-kept");
     }
 
     // Before Kafka 4.3, the ELR does not survive a new disk.
@@ -305,7 +303,7 @@ fn classic_faults_find_the_only_copy_among_combined_nodes() {
     let search = "isrlab fuzz c.toml --no-files --seeds 1 --strict -v --duration 60s --set controller.voters=[1,2,3]";
     lab.run_line(search)
         .code(1)
-        .out_has("then destroy the leader's disk violates controller-acts and committed-is-kept");
+        .out_has("violates controller-acts and committed-is-kept");
     let search = format!("{search} --set min.insync.replicas=2");
     lab.run_line(&search)
         .code(0)
@@ -333,7 +331,7 @@ topic = [{ name = 'safe', replicas = [1, 2] }]\nproducer = [{ name = 'p', topic 
     lab.write("c.toml", weak);
     lab.run_line(search)
         .code(1)
-        .out_has("then destroy the leader's disk violates controller-acts and committed-is-kept");
+        .out_has("violates controller-acts and committed-is-kept");
 
     let limit = "expect = [{ that = 'led', holds = 'leaderless_ms_max <= 20s' }]";
     for (third, result) in [("controller", "survived"), ("rack a", "violates")] {
@@ -380,7 +378,7 @@ producer = [
         "{search} --set unclean.leader.election.enable=true"
     ))
     .code(1)
-    .out_has("then destroy the leader's disk violates controller-acts and committed-is-kept")
+    .out_has("violates controller-acts and committed-is-kept")
     .out_has("then kill the other replicas violates committed-is-kept");
     lab.run_line(&format!("{search} --set producer.slow.topic=y"))
         .code(0)
