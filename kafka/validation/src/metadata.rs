@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use isrlab_logs::{Logs, NO_LEADER, number_after, parse_time};
 use isrlab_protocol::Offset;
+use isrlab_protocol::profile::Defect;
 use itertools::Itertools;
 
 use crate::RealRunPlan;
@@ -173,18 +174,24 @@ impl PartitionMetadata {
         self.states.last().expect("there is a first state")
     }
 
-    /// Whether the partition is offline, and its last change was the report of a new directory by the broker that it
-    /// waits for. That is the last member of the ISR, or the last leader if the ISR and the ELR are empty.
-    pub(crate) fn awaits_new_disk(&self) -> bool {
-        let state = self.state();
-        let Some(reporter) = state.reported_by else {
-            return false;
+    /// Returns the bug that keeps the partition offline, if its last change was the report of a new directory.
+    ///
+    /// That report has either removed another broker from the ELR, or comes from the broker that the partition waits
+    /// for. That is the last member of the ISR, or the last leader if the ISR and the ELR are empty.
+    pub(crate) fn stalled_by_new_disk(&self) -> Option<Defect> {
+        let [.., before, state] = &self.states[..] else {
+            return None;
         };
+        let reporter = state.reported_by.filter(|_| state.leader.is_none())?;
+
+        let has_no_candidate = state.isr.is_empty() && state.elr.is_empty();
+        if has_no_candidate && before.elr.iter().any(|&member| member != reporter) {
+            return Some(Defect::NewDiskClearsElr);
+        }
 
         let last_leader = self.states.iter().rev().find_map(|state| state.leader);
-        let is_last_resort =
-            state.isr.is_empty() && state.elr.is_empty() && last_leader == Some(reporter);
-        state.leader.is_none() && (state.isr.contains(&reporter) || is_last_resort)
+        let is_last_resort = has_no_candidate && last_leader == Some(reporter);
+        (state.isr.contains(&reporter) || is_last_resort).then_some(Defect::NewDiskNotElected)
     }
 
     /// Returns the start with the highest epoch. As in the simulator, its broker has the role `leader of`.

@@ -286,9 +286,17 @@ impl<'a> Narrator<'a> {
             Change::Elr {
                 partition,
                 ref new_elr,
+                by_new_disk,
                 ..
             } => {
-                let text = format!("the ELR becomes {}", set(new_elr));
+                let text = if by_new_disk {
+                    format!(
+                        "the report of a new disk changes the ELR to {}",
+                        set(new_elr)
+                    )
+                } else {
+                    format!("the ELR becomes {}", set(new_elr))
+                };
                 self.about(partition).add(at, Major, text).by([Controller]);
             }
             // ISR proposals and role changes get steps only when a single partition is explained.

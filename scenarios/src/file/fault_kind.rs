@@ -36,7 +36,7 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after", "unflushed"]))]
     #[schemars(extend("x-clause" = "{broker} loses power"))]
     PowerLoss,
-    /// Like `crash`, but the broker starts again with empty logs.
+    /// Like `crash`, but the broker starts again with empty logs and a new directory id.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} loses its disk"))]
     DiskLoss,

@@ -55,6 +55,9 @@ pub enum Change {
         /// The broker ids after the change.
         #[schemars(with = "Vec<i32>")]
         new_elr: BrokerIds,
+        /// A broker's report of a new disk caused the change.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        by_new_disk: bool,
     },
     /// The lowest `min.insync.replicas` that the controller or any leader uses has changed.
     MinIsr {

@@ -188,19 +188,19 @@ impl<'a> Loss<'a> {
 
     /// Returns a broker that could have saved the records, if the controller elected the last known leader instead.
     ///
-    /// That broker still had the records after the election. It truncated them when it followed the new leader.
+    /// That broker kept the records longest after the election. It truncated them when it followed the new leader.
     pub(super) fn passed_over(&self) -> Option<i32> {
         let is_last_resort = self
             .elections
             .iter()
             .any(|election| election.is_last_known_leader);
-        let mut removals = self.replicas.removals(self.span);
-        let truncation = removals.find(|removed| {
+        let truncations = self.replicas.removals(self.span).filter(|removed| {
             removed.event_index > self.dropped_at
                 && matches!(removed.reason, Removal::Truncation(_))
                 && self.held_until(removed.broker) == Some(removed.event_index)
-        })?;
-        is_last_resort.then_some(truncation.broker)
+        });
+        let last = truncations.last()?;
+        is_last_resort.then_some(last.broker)
     }
 
     /// Returns the removals of the records before a broker led without them, oldest first.

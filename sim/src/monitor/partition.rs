@@ -18,8 +18,8 @@ use crate::event::{
     IsrChangeReplica, LeaderChange, Observer, PartitionStatus, ReplicaSample, Sample,
 };
 use crate::summary::HwPause;
-use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::controller::kraft::{LeaderRecovery, PartitionState};
+use isrlab_protocol::controller::{ControllerOperation, PartitionIndex};
 use isrlab_protocol::node::{Config, PartitionConfig, REPLICAS_MAX, Replica, clock_ms};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::partition::PartitionView;
@@ -319,6 +319,7 @@ impl Monitor {
                 partition,
                 old_elr: self.ids_of(config, partition, change.old_elr),
                 new_elr: self.ids_of(config, partition, change.elr),
+                by_new_disk: author == IsrAuthor::Controller(ControllerOperation::AssignDirectory),
             });
         }
 

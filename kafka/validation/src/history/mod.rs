@@ -100,14 +100,16 @@ pub(crate) fn check(plan: &RealRunPlan, run: &Observations<'_>) -> Findings {
     findings
 }
 
-/// Names `new-disk-not-elected` as the cause for each partition that it has kept from recovering.
+/// Names the cause for each partition that the report of a new disk has kept from recovering.
 ///
 /// A simulation confirms the cause of a stall by repeating the run. Here the controller's log must show it.
 fn name_stalls(run: &Observations<'_>, findings: &mut Findings) {
     for violation in &mut findings.violations {
         let metadata = &run.metadata[violation.partition.index()];
-        if violation.property == Property::Recovers && metadata.awaits_new_disk() {
-            violation.cause = Cause::Defect(Defect::NewDiskNotElected);
+        if violation.property == Property::Recovers
+            && let Some(defect) = metadata.stalled_by_new_disk()
+        {
+            violation.cause = Cause::Defect(defect);
         }
     }
 }

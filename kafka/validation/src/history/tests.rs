@@ -449,14 +449,30 @@ fn a_loss_after_a_report_has_cleared_the_elr_names_that_bug_and_no_truncation() 
 
 #[test]
 fn only_the_report_of_a_candidate_explains_a_partition_without_a_leader() {
-    let awaits_new_disk = |report| {
+    let cause_after = |report| {
         let changes = &[(3, SHRINK), (10, "leader: 1 -> -1"), (15, report)];
         let case = Case {
             changes,
             ..Case::default()
         };
-        case.metadata().awaits_new_disk()
+        case.metadata().stalled_by_new_disk()
     };
-    assert!(awaits_new_disk("directories: [a, b] -> [c, b]"));
-    assert!(!awaits_new_disk("directories: [a, b] -> [a, c]"));
+    assert_eq!(
+        cause_after("directories: [a, b] -> [c, b]"),
+        Some(Defect::NewDiskNotElected)
+    );
+    assert_eq!(cause_after("directories: [a, b] -> [a, c]"), None);
+}
+
+#[test]
+fn a_report_that_removes_another_broker_from_the_elr_explains_a_partition_without_a_leader() {
+    let case = Case {
+        changes: &[
+            (3, "isr: [1, 2] -> [], leader: 1 -> -1, elr: [] -> [1]"),
+            (15, "directories: [a, b] -> [a, c], elr: [1] -> []"),
+        ],
+        ..Case::default()
+    };
+    let cause = case.metadata().stalled_by_new_disk();
+    assert_eq!(cause, Some(Defect::NewDiskClearsElr));
 }

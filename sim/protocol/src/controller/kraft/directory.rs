@@ -141,7 +141,7 @@ impl KraftController {
                 && !self.rules.assignment_clears_elr,
             ..self.rules
         };
-        // The election of this change still sees the old directory, so it never chooses the sender.
+        // The election of this change still sees the old directory, so the report cannot make the sender the leader.
         let transition = BrokerTransition::default();
         let assigned =
             self.build_change_under(&rules, partition, wanted, Election::Online, transition)?;

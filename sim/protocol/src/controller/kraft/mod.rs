@@ -248,7 +248,7 @@ impl KraftController {
             candidate != transition.leaving
                 && candidate != transition.restarted
                 && (candidate == transition.arriving || self.is_active(broker))
-                // Any other broker has no directory to look up, which is the error below.
+                // Kafka throws for a candidate that is no replica. Accept it, so that the check below returns that fault.
                 && (self.has_online_directory(&old.state, broker) || !is_replica(broker))
         };
 

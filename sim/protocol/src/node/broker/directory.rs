@@ -17,10 +17,10 @@ use crate::time::SimDuration;
 const DISPATCH_INTERVAL: SimDuration = SimDuration::from_millis(500);
 /// The backoff before it doubles for each failure. From Kafka 3.9 on, it is also the wait before a first attempt.
 const FIRST_BACKOFF: SimDuration = SimDuration::from_millis(100);
-/// The longest backoff.
+/// The longest backoff from Kafka 3.9 on. Earlier versions pass their limit in the wrong unit, and so have none.
 const BACKOFF_MAX: SimDuration = SimDuration::from_secs(10);
-/// After this many doublings the backoff has reached [`BACKOFF_MAX`].
-const FAILURES_MAX: u32 = 7;
+/// The most doublings of the backoff. It then lasts for more than a day.
+const FAILURES_MAX: u32 = 20;
 
 /// The progress of the next request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -35,7 +35,7 @@ enum Dispatch {
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Assignments {
     /// The directory in the metadata of each replica for which it is wrong. Only a change causes another report.
-    wrong: BTreeMap<PartitionIndex, DirectoryId>,
+    stale_directories: BTreeMap<PartitionIndex, DirectoryId>,
     /// The partitions of the next request.
     queued: BTreeSet<PartitionIndex>,
     dispatch: Dispatch,
@@ -56,11 +56,11 @@ impl Assignments {
 
     /// Returns the wait before the next request.
     fn delay(&self, rule: AssignmentRule) -> SimDuration {
-        let backoff = (FIRST_BACKOFF * (1 << self.failures)).min(BACKOFF_MAX);
+        let backoff = FIRST_BACKOFF * (1 << self.failures);
         match rule {
             AssignmentRule::EpochOfProcess if self.failures == 0 => DISPATCH_INTERVAL,
             AssignmentRule::EpochOfProcess => DISPATCH_INTERVAL + backoff,
-            AssignmentRule::EpochInMetadata => backoff,
+            AssignmentRule::EpochInMetadata => backoff.min(BACKOFF_MAX),
         }
     }
 }
@@ -84,11 +84,11 @@ impl Broker {
         let assignments = &mut self.process.assignments;
         let stored = state.directories.of(self.id);
         if stored == self.directory || !state.replicas.contains(&self.id) {
-            assignments.wrong.remove(&partition);
+            assignments.stale_directories.remove(&partition);
             return;
         }
 
-        let previous = assignments.wrong.insert(partition, stored);
+        let previous = assignments.stale_directories.insert(partition, stored);
         if previous != Some(stored) {
             assignments.queued.insert(partition);
             self.schedule_assignments(cx);
