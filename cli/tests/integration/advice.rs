@@ -242,6 +242,21 @@ fn a_loss_names_the_replica_that_the_last_known_leader_passed_over() {
     replay("last-known-leader.toml").out_has(
         "broker 1 truncated its copies after broker 2 was elected as the last known leader",
     );
+
+    // Broker 3 truncates last, but has only the first records.
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        "title = 't'\nduration = '50s'\nbrokers = 3\ncompare = 'kafka-4.1'\nsettings.min.insync.replicas = 2
+topic = [{ name = 't', replicas = [1, 2, 3] }]\nproducer = [{ name = 'p', rate = '2/s' }]
+fault = [
+  { name = 'a', kind = 'shutdown', broker = 3, at = '3s', restart.after = '33s' },
+  { name = 'b', kind = 'shutdown', broker = 2, at = '7s', restart.after = '27s' },
+  { name = 'c', kind = 'disk-loss', broker = 1, at = '11s', restart.after = '10s' },
+]",
+    );
+    lab.run_line("isrlab replay s.toml --no-files")
+        .out_has("broker 2 truncated its copies");
 }
 
 #[test]

@@ -380,9 +380,12 @@ producer = [
     .code(1)
     .out_has("violates controller-acts and committed-is-kept")
     .out_has("then kill the other replicas violates committed-is-kept");
-    lab.run_line(&format!("{search} --set producer.slow.topic=y"))
-        .code(0)
-        .out_has("then kill the other replicas survived");
+    // Only Kafka 4.3 and later survive the lost disk.
+    lab.run_line(&format!(
+        "{search} --set producer.slow.topic=y --profile kafka-4.4"
+    ))
+    .code(0)
+    .out_has("then kill the other replicas survived");
 }
 
 #[test]

@@ -153,7 +153,7 @@ fn a_wait_with_slow_network_cards_has_the_stated_error() {
 #[test]
 fn the_versions_of_the_blind_runs_are_those_of_their_recordings() {
     let recordings = root().join("kafka/validation/recordings");
-    let blind_files = ["new", "twenty"].map(|name| files(&recordings.join(name)));
+    let blind_files = ["new", "new-disk", "twenty"].map(|name| files(&recordings.join(name)));
 
     let mut versions = BTreeSet::new();
     for path in blind_files.concat() {

@@ -301,11 +301,13 @@ impl Findings {
         if violation.property != Property::CommittedIsKept {
             return None;
         }
-        let mut losses = self
+        let losses = self
             .losses
             .iter()
             .filter(|loss| (loss.partition, loss.cause) == (violation.partition, violation.cause));
-        losses.find_map(|loss| loss.passed_over.zip(loss.leader))
+        // The broker with the newest records also had the older ones.
+        let mut newest_first = losses.rev();
+        newest_first.find_map(|loss| loss.passed_over.zip(loss.leader))
     }
 
     /// Returns the broker and the record behind a violation of `candidates-complete`; `None` for other properties.

@@ -297,7 +297,8 @@ struct PartitionHistory<'a> {
     /// from the partition's replicas.
     removed_elr: BTreeSet<i32>,
     /// The brokers that the report of a new disk took from the ELR, and that have not been in the ISR or the ELR since.
-    cleared_elr: BTreeSet<i32>,
+    /// Each has the time of that report.
+    cleared_elr: BTreeMap<i32, i64>,
 }
 
 impl<'a> PartitionHistory<'a> {
@@ -317,7 +318,7 @@ impl<'a> PartitionHistory<'a> {
             stints: Vec::new(),
             stint_table: History::default(),
             removed_elr: BTreeSet::new(),
-            cleared_elr: BTreeSet::new(),
+            cleared_elr: BTreeMap::new(),
         }
     }
 
@@ -718,17 +719,44 @@ impl<'a> PartitionHistory<'a> {
     /// Updates [`Self::cleared_elr`] after a change by the controller.
     fn track_cleared_elr(&mut self, old: &RecordedPartitionState, new: &RecordedPartitionState) {
         if new.reported_by.is_some() {
-            self.cleared_elr.extend(&old.elr);
+            let members = old.elr.iter().map(|&id| (id, new.time_ms));
+            self.cleared_elr.extend(members);
         }
 
         // A broker that has lost its own disk would have left the ELR anyway.
-        self.cleared_elr.retain(|id| {
+        self.cleared_elr.retain(|id, _| {
             !new.isr.contains(id) && !new.elr.contains(id) && new.reported_by != Some(*id)
         });
         // A leader that adds a follower can commit again, so earlier members of the ELR may lack records.
         if new.isr.len() > old.isr.len() {
             self.cleared_elr.clear();
         }
+    }
+
+    /// Whether a broker other than `leader` would be in the ELR at `now_ms`, if no report had emptied that.
+    ///
+    /// A broker that starts after it was killed leaves the ELR in any version.
+    fn has_forgotten_candidate(&self, leader: i32, now_ms: i64) -> bool {
+        let has_unclean_start = |broker: i32, during: Range<i64>| {
+            let actions = self.run.actions.iter();
+            let of_process = actions.filter(|recorded| {
+                recorded.broker() == Some(broker)
+                    && matches!(
+                        recorded.action,
+                        Action::Kill | Action::Terminate | Action::Start
+                    )
+            });
+            of_process.tuple_windows().any(|(stop, start)| {
+                let started_ms = self.run.window.start + start.at_ms;
+                stop.action == Action::Kill
+                    && start.action == Action::Start
+                    && during.contains(&started_ms)
+            })
+        };
+
+        self.cleared_elr.iter().any(|(&broker, &cleared_ms)| {
+            broker != leader && !has_unclean_start(broker, cleared_ms..now_ms)
+        })
     }
 
     /// Reports an election, and whether it may lose records.
@@ -751,7 +779,7 @@ impl<'a> PartitionHistory<'a> {
         }
         if self.removed_elr.contains(&leader) {
             election.defect = Some(Defect::RemovedReplicaElected);
-        } else if !is_clean && self.cleared_elr.iter().any(|id| *id != leader) {
+        } else if !is_clean && self.has_forgotten_candidate(leader, new.time_ms) {
             election.defect = Some(Defect::NewDiskClearsElr);
         }
         self.emit(Change::Election(election));

@@ -49,8 +49,8 @@ struct Case<'a> {
     changes: &'a [(i64, &'a str)],
     /// The time, the broker and the offset of each start of a leader after the first.
     leader_starts: &'a [(i64, i32, Offset)],
-    /// The time and the broker of each disk loss.
-    disk_losses: &'a [(i64, i32)],
+    /// The time, the kind and the broker of each action of the harness.
+    actions: &'a [(i64, Action, i32)],
     /// The keys in the final logs of brokers 1 and 2.
     logs: [&'a [Key]; 2],
 }
@@ -100,12 +100,15 @@ impl Case<'_> {
         let plan = self.plan();
         let metadata = self.metadata();
         let lines = self.clients.iter().map(|line| line.text());
-        let actions = self.disk_losses.iter().map(|(at, broker)| RecordedAction {
-            at_ms: at * 1_000,
-            action: Action::LoseDisk,
-            target: format!("broker {broker}"),
-            inactive_until_ms: None,
-        });
+        let actions = self
+            .actions
+            .iter()
+            .map(|&(at, action, broker)| RecordedAction {
+                at_ms: at * 1_000,
+                action,
+                target: format!("broker {broker}"),
+                inactive_until_ms: None,
+            });
         let final_log = |keys: &[Key]| FinalLog {
             records: (0..).zip(keys.iter().copied()).collect(),
             high_watermark: keys.len() as Offset,
@@ -223,14 +226,14 @@ fn a_loss_is_allowed_only_by_a_setting() {
 fn lost_disks_allow_a_loss_from_min_isr_on() {
     let one_disk = Case {
         settings: "'min.insync.replicas' = 2",
-        disk_losses: &[(7, 2)],
+        actions: &[(7, Action::LoseDisk, 2)],
         leader_starts: &[(10, 2, 0)],
         logs: [&[], &[]],
         ..second_record_lost()
     };
     assert_eq!(one_disk.losses(), [(2, Cause::DiskLoss, None)]);
     let both_disks = Case {
-        disk_losses: &[(7, 2), (8, 1)],
+        actions: &[(7, Action::LoseDisk, 2), (8, Action::LoseDisk, 1)],
         ..one_disk
     };
     assert_eq!(
@@ -244,7 +247,7 @@ fn a_follower_keeps_the_records_while_no_broker_leads() {
     let offline = Case {
         changes: &[],
         leader_starts: &[],
-        disk_losses: &[(7, 1)],
+        actions: &[(7, Action::LoseDisk, 1)],
         logs: [&[], &[-1, 0, 1]],
         ..second_record_lost()
     };
@@ -425,7 +428,7 @@ fn leader_with_new_disk() -> Case<'static> {
             (20, "isr: [] -> [1], leader: -1 -> 1, leaderEpoch: 1 -> 2"),
         ],
         leader_starts: &[(20, 1, 0)],
-        disk_losses: &[(5, 1)],
+        actions: &[(5, Action::LoseDisk, 1)],
         logs: [&[1], &[-1, 0]],
         ..Case::default()
     }
@@ -445,6 +448,21 @@ fn a_loss_after_a_report_has_cleared_the_elr_names_that_bug_and_no_truncation() 
     let bug = Cause::Defect(Defect::NewDiskClearsElr);
     assert_eq!(case.losses(), [(1, bug, None)]);
     assert_eq!(case.check().losses[0].passed_over, None);
+}
+
+#[test]
+fn a_report_is_not_blamed_for_a_member_of_the_elr_that_restarted_uncleanly() {
+    let case = Case {
+        settings: "'min.insync.replicas' = 2",
+        actions: &[
+            (2, Action::Kill, 2),
+            (5, Action::LoseDisk, 1),
+            (18, Action::Start, 2),
+        ],
+        ..leader_with_new_disk()
+    };
+    let (_, cause, _) = case.losses()[0];
+    assert_ne!(cause, Cause::Defect(Defect::NewDiskClearsElr));
 }
 
 #[test]
