@@ -65,6 +65,7 @@ fn title(
 ) -> String {
     let mut title = match check.kind {
         CheckKind::Fault => format!("fault {} happens", check.name),
+        CheckKind::Part => format!("the runs use {}", check.name),
         CheckKind::Setting => format!("setting {} is used", check.name),
         _ => check.name.clone(),
     };

@@ -1,7 +1,7 @@
 //! The names that `--require`, `--allow` and the key `allow` accept.
 //!
 //! `--require` takes a property or an invariant. `--allow` also takes the cause of a violation, `PROPERTY:CAUSE`,
-//! the sentence of an expectation, or an unused setting.
+//! the sentence of an expectation, or an unused setting or part.
 
 use std::iter::successors;
 
@@ -36,8 +36,8 @@ pub struct CheckNames<'a> {
     expectations: Vec<&'a str>,
     /// Whether settings can be unused. A model has none.
     has_settings: bool,
-    /// The names of the `[[producer]]` tables, which can be unused too.
-    producers: Vec<&'a str>,
+    /// The [names](crate::ScenarioPart::allowed_name) of the parts that can be unused, without partitions and clones.
+    parts: Vec<String>,
 }
 
 /// The error for a name that is not among the [`CheckNames`].
@@ -72,7 +72,7 @@ impl<'a> CheckNames<'a> {
             causes: Cause::all().map(|cause| cause.name()).collect(),
             expectations: file.expectations.iter().map(|table| &*table.that).collect(),
             has_settings: true,
-            producers: file.producers.iter().map(|table| &*table.name).collect(),
+            parts: file.parts().map(|part| part.allowed_name()).collect(),
         }
     }
 
@@ -89,12 +89,9 @@ impl<'a> CheckNames<'a> {
     /// # Errors
     /// If no violation or unused setting can have the name.
     pub fn check_allowed(&self, name: &str) -> Result<(), UnknownCheckName> {
-        let is_producer = name.strip_prefix("producer.").is_some_and(|rest| {
-            let (table, part) = rest.rsplit_once('.').unwrap_or_default();
-            let is_part = [COLUMNS, ROWS].contains(&part) && self.producers.contains(&table);
-            is_part || self.producers.contains(&rest)
-        });
-        if is_producer || (self.has_settings && (is_setting(name) || ROLE_NAMES.contains(&name))) {
+        if self.is_part(name)
+            || (self.has_settings && (is_setting(name) || ROLE_NAMES.contains(&name)))
+        {
             return Ok(());
         }
 
@@ -105,14 +102,41 @@ impl<'a> CheckNames<'a> {
         let causes = [&self.causes[..], &self.expectations].concat();
         let all = [&properties[..], &causes, &[ALLOW_ALL]].concat();
 
+        // A part's own name is not enough, because a fault can have the name of a cause.
+        let is_meant = |part: &&String| part.split_once('.').is_some_and(|(_, own)| own == name);
+        let meant = self.parts.iter().find(is_meant).map(String::as_str);
+        let parts = self.parts.iter().map(String::as_str);
+
         // Find the part of the name that may be wrong. A whole name can contain a colon too.
         let (part, names) = match name.split_once(':') {
             Some(_) if all.contains(&name) => (name, all),
             Some((property, cause)) if properties.contains(&property) => (cause, causes),
             Some((property, _)) => (property, properties),
-            None => (name, all),
+            None => (name, all.into_iter().chain(parts).collect()),
         };
-        require_among(part, &names, || self.accepted_by_allow())
+        require_among(part, &names, || self.accepted_by_allow()).map_err(|error| UnknownCheckName {
+            help: meant
+                .map(|part| format!("did you mean \"{part}\"?"))
+                .or(error.help),
+            ..error
+        })
+    }
+
+    /// Whether `name` is that of a part, of a partition or clone, or of a part of a recorded workload.
+    pub fn is_part(&self, name: &str) -> bool {
+        let is_listed = |name: &str| self.parts.iter().any(|part| part == name);
+        let is_producer = |name: &str| name.starts_with("producer.") && is_listed(name);
+
+        let (owner, piece) = name.rsplit_once('.').unwrap_or_default();
+        let is_of_workload = [COLUMNS, ROWS].contains(&piece) && is_producer(owner);
+
+        // Partitions and clones have the name of their table, and a number.
+        let (table, number) = name.rsplit_once('-').unwrap_or_default();
+        let is_of_table = match table.strip_prefix("partition.") {
+            Some(topic) => is_listed(&format!("topic.{topic}")),
+            None => is_producer(table),
+        };
+        is_listed(name) || is_of_workload || (is_of_table && number.parse::<usize>().is_ok())
     }
 
     /// Describes the names that `--allow` accepts, for an error message.
@@ -125,7 +149,7 @@ impl<'a> CheckNames<'a> {
             accepted += ", the sentence of an expectation";
         }
         if self.has_settings {
-            accepted += ", the name of an unused setting, \"brokers\", \"controllers\"";
+            accepted += ", the name of an unused setting or part, \"brokers\", \"controllers\"";
         }
         format!("{accepted}, or \"{ALLOW_ALL}\"")
     }

@@ -834,6 +834,12 @@ impl Scenario {
             .any(|expectation| matches!(&expectation.check, ExpectationTest::ViolatesInvariant(invariant) if invariant == name))
     }
 
+    /// Whether the scenario demonstrates a violation under some profile, even if it has dropped that expectation.
+    pub fn expects_a_violation(&self) -> bool {
+        let mut expectations = self.expectations().iter();
+        expectations.any(Expectation::expects_a_violation)
+    }
+
     /// Whether an expectation says that records fail in this run, as `records_failed >= 1` does.
     pub fn expects_failed_records(&self, profile: &Profile, summary: &RunSummary) -> bool {
         self.in_force(profile, summary)

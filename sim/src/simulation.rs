@@ -187,6 +187,8 @@ impl Simulation {
                 result.untestable = Some("the run did not finish");
             } else if !outages.is_measured {
                 result.untestable = Some("no producer offered a valid record");
+            } else if result.untestable.is_none() && !summary.history.open_outages.is_empty() {
+                result.untestable = Some("an outage had not ended when the run did");
             } else if limit.is_some_and(|time| !time.is_zero() && time < outages.on_time_max) {
                 // A wait this short does not count as an outage, so a violation could go unnoticed.
                 result.untestable = Some(Outages::BELOW_THRESHOLD);

@@ -5,10 +5,11 @@
 
 use std::ops::Range;
 
+use crate::engine::SimTime;
 use crate::hardware::machine::Machine;
 use crate::hardware::network::Network;
 use isrlab_protocol::controller::PartitionIndex;
-use isrlab_protocol::node::{Broker, Config, Host, Replica};
+use isrlab_protocol::node::{Broker, Config, Host, Replica, clock_ms};
 use isrlab_protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, StintId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
@@ -103,6 +104,17 @@ impl<'a> View<'a> {
     /// Returns what a leader knows about one of its followers.
     pub(crate) fn follower(&self, leader: Host, slot: ReplicaSlot) -> FollowerState {
         self.brokers[leader.broker.index()].follower(leader.replica, slot, self.config)
+    }
+
+    /// Whether the latest leader of a partition has got a fetch from the follower in `slot` at `time` or later.
+    pub(crate) fn has_fetched_since(
+        &self,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        time: SimTime,
+    ) -> bool {
+        let (leader, _) = self.latest_leader(partition);
+        self.follower(leader, slot).last_fetch_time >= clock_ms(time)
     }
 
     /// Whether a replica acts as the leader, and its broker handles requests.

@@ -346,8 +346,10 @@ fn a_search_does_not_report_its_own_producers() {
     let options =
         "--no-shrink --no-files --profile kafka-3.5 --set topic.orders.replication.factor=1";
     lab()
-        .run_line(&format!("isrlab fuzz orders.toml --seeds 20 {options}"))
-        .out_has("--allow producer.app")
+        .run_line(&format!(
+            "isrlab fuzz orders.toml --seeds 20 --set fuzz.kinds=crash {options}"
+        ))
+        .out_has("the producer app took no part")
         .out_lacks("final-writes");
 }
 

@@ -358,7 +358,7 @@ fn a_cluster_survives_only_what_was_tested() {
     lab.write("c.toml", format!("{CLUSTER}{idle}"));
     lab.run_line(search)
         .code(3)
-        .out_has("kill the leader not fully tested: producer.late")
+        .out_has("kill the leader not fully tested: the producer late")
         .out_has("classic fault sequence was not fully tested");
 }
 

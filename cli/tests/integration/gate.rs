@@ -121,7 +121,7 @@ fn a_consumer_that_has_not_caught_up_has_waited_since_its_start() {
 fn a_fault_of_a_broker_counts_with_a_replica_or_a_controller() {
     replay("crash-without-replica", &[], "")
         .code(3)
-        .out_has("no record met a fault");
+        .out_has("broker 5 had no replica");
     replay("crash-without-replica", &[], "--set fault.f1.broker=2").code(1);
     replay(
         "crash-without-replica",
@@ -129,23 +129,6 @@ fn a_fault_of_a_broker_counts_with_a_replica_or_a_controller() {
         "--set controller.voters=[4,5,6]",
     )
     .code(0);
-}
-
-#[test]
-fn a_record_must_meet_the_fault_that_given_names() {
-    let other_fault =
-        "fault = [{ name = 'f2', kind = 'pause', broker = 2, at = '5s', for = '1s' }, ";
-    for (given, code) in [
-        ("fault('f1')", 3),
-        ("fault('f2')", 0),
-        ("fault('f1') && fault('f2')", 3),
-        ("fault('f1') || fault('f2')", 0),
-    ] {
-        let with_given = format!("given = '{}', holds =", given.replace('\'', "\""));
-        let edits = [("fault = [", other_fault), ("holds =", &with_given)];
-        let got = replay("crash-without-replica", &edits, "").code(code);
-        assert_eq!(got.out.contains("that `given` needs"), code == 3, "{given}");
-    }
 }
 
 #[test]
@@ -176,12 +159,12 @@ fn one_seed_in_which_a_record_meets_the_fault_is_enough() {
 }
 
 #[test]
-fn a_producer_without_records_is_an_unused_setting() {
+fn a_producer_without_records_is_unused() {
     let late = "producer = [{ name = 'late', arrivals = { rate = '1/s', first = '1h' } }, ";
     let edits = [("producer = [", late)];
     replay("one-crash", &edits, "")
         .code(3)
-        .out_has("producer.late is not used");
+        .out_has("the producer late took no part");
     replay("one-crash", &edits, "--allow producer.late").code(0);
 }
 
@@ -243,20 +226,6 @@ fn a_period_that_the_load_meets_leaves_a_percentile_tested() {
         "--set producer.app.partition=round-robin",
     )
     .code(0);
-}
-
-#[test]
-fn a_fault_without_records_leaves_failures_and_gaps_untested() {
-    let short_fault = "--set fault.f.restart.after=10s";
-    for condition in ["records_failed == 0", "consumer_gap_ms_max <= 1m"] {
-        let edits = [
-            ("produce_latency_max_ms <= 2s", condition),
-            ("fault =", "consumer = [{ name = 'c' }]\nfault ="),
-        ];
-        replay("one-record-a-minute", &edits, short_fault)
-            .code(3)
-            .out_has("no record met a fault");
-    }
 }
 
 #[test]
@@ -413,7 +382,8 @@ fn a_link_fault_of_a_broker_has_its_fetches_but_not_its_heartbeats() {
     replay(
         "follower-links-stall",
         &[("broker = 3", "server.broker = 3")],
-        "",
+        // Nobody fetches from a follower.
+        "--allow fault.stall",
     )
     .code(0);
     replay(

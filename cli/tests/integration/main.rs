@@ -79,5 +79,6 @@ mod timers;
 mod timestamps;
 mod tour;
 mod trace;
+mod unused_parts;
 mod users_file;
 mod verdicts;

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::cases::case;
 use crate::common::{Got, Lab, total, unwrapped};
 
-/// A harmless fault that the first burst meets, so that only a missed period can leave a limit untested.
+/// A harmless fault that the first burst meets. With the missed fault allowed, only the missed period leaves a limit untested.
 const MET_FAULT: &str = "{ name = 'met', kind = 'pause', broker = 1, at = '1s', for = '100ms' }";
 
 fn text(name: &str) -> String {
@@ -169,7 +169,7 @@ fn limits_below_a_period_that_the_load_missed_are_not_tested() {
             + &format!(
                 "invariant = [{{ name = 'i', condition = 'writable', within = '{limit}' }}]"
             );
-        let results = results(&scenario, "", code);
+        let results = results(&scenario, "--allow fault.f", code);
         assert!(seconds(&results, "leaderless_ms_max") >= 80.0);
         for name in ["i", "outages are short"] {
             assert_eq!(total(&results, name)["check"]["status"], status, "{name}");
@@ -267,7 +267,7 @@ fn bursts_that_miss_a_silent_follower_or_a_cut_test_only_a_longer_limit() {
                 fault = [{{ name = 'f', at = '10s', {fault} }}, {MET_FAULT}]\n\
                 expect = [{{ that = 'limit', holds = 'unavailable_ms_max <= {limit}' }}]"
             );
-            replay(&scenario, "").code(code);
+            replay(&scenario, "--allow fault.f").code(code);
         }
     }
 }

@@ -40,7 +40,7 @@ fn a_long_run_does_not_miss_a_short_backlog() {
 fn good_clusters_pass() {
     for case in [
         "long-linger.toml",
-        "single-replica-below-min-isr.toml --profile kafka-3.5",
+        "single-replica-below-min-isr.toml --profile kafka-3.5 --allow topic.u",
         "correct-clocks.toml",
     ] {
         run(&format!("replay {case} --strict")).code(0);

@@ -79,8 +79,7 @@ fn values_and_premises_are_those_of_the_subject() {
         ("topic idle", "records_failed == 0", "not-tested"),
         ("topic idle", "records_duplicated == 0", "not-tested"),
         ("producer app", "unavailable_ms_max < 50s", "held"),
-        ("producer early", "unavailable_ms_max < 50s", "not-tested"),
-        ("topic safe", "unavailable_ms_max < 50s", "not-tested"),
+        ("topic safe", "unavailable_ms_max < 1s", "held"),
     ];
     let tables = cases.map(|(of, holds, _)| {
         format!("[[expect]]\nthat = '{of}: {holds}'\nof = '{of}'\nholds = '{holds}'\n")

@@ -58,7 +58,10 @@ fn a_pass_hides_no_harm() {
     assert_stored(
         "harm.txt",
         &[
-            ("replay offline.toml --strict --no-files", 0),
+            (
+                "replay offline.toml --strict --no-files --allow fault.crash",
+                0,
+            ),
             ("replay short-retention.toml --strict --no-files", 0),
             ("replay two-sites.toml --strict --no-files", 0),
             ("replay no-value.toml --strict --no-files", 0),
@@ -90,7 +93,10 @@ fn records_expire_unread_even_if_the_consumer_never_fetches_again() {
 fn an_expectation_covers_a_missing_leader_or_unread_records() {
     let lab = Lab::with_files_of(FOLDER);
     for (file, holds) in [
-        ("offline.toml", "leaderless_at_end == 2"),
+        (
+            "offline.toml",
+            "leaderless_at_end == 2 && leaderless_ms_max > 0",
+        ),
         ("offline.toml", "leaderless_ms_max >= 40s"),
         ("short-retention.toml", "records_expired_unread == 100"),
     ] {
@@ -98,9 +104,9 @@ fn an_expectation_covers_a_missing_leader_or_unread_records() {
         let cluster = text.split("expect = ").next().unwrap();
         let expect = format!("expect = [{{ that = 'known', holds = '{holds}' }}]");
         lab.write("s.toml", format!("{cluster}{expect}"));
-        run_in(&lab, "replay s.toml --strict --no-files")
+        run_in(&lab, "replay s.toml --no-files")
             .code(0)
-            .out_lacks("warning");
+            .out_lacks("To fail on that");
     }
 }
 

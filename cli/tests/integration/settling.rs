@@ -61,7 +61,7 @@ fn a_backlog_that_never_ends_cuts_a_run_short() {
 #[test]
 fn an_open_end_excuses_no_expectation() {
     let replay = "replay mirror-grows.toml --strict --set open.ended=true";
-    run(replay).code(0);
+    run(replay).code(3).out_has("mirror_backlog_max >= 400");
     run(&format!("{replay} --duration 130s")).code(1);
 }
 
@@ -164,7 +164,7 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
     ] {
         let replay = format!("replay {file}.toml --strict --seed 2");
         run(&replay).code(3).out_has(reason);
-        run(&format!("{replay} --set open.ended=true")).code(0);
+        run(&format!("{replay} --set open.ended=true")).out_lacks(CUT_SHORT);
         run(&format!("{replay} --duration {longer}")).code(1);
     }
 }
@@ -172,7 +172,8 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
 #[test]
 fn a_gauge_that_stops_rising_below_its_limit_passes() {
     run("replay pause-at-end.toml --strict --set fault.f.for=1900ms --duration 61s").code(0);
-    for file in ["dead-idle-replica", "consumer-catches-up", "ends-in-burst"] {
+    run("replay dead-idle-replica.toml --strict --allow topic.u --allow fault.f0").code(0);
+    for file in ["consumer-catches-up", "ends-in-burst"] {
         run(&format!("replay {file}.toml --strict")).code(0);
     }
 }

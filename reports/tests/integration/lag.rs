@@ -230,7 +230,8 @@ fn duplicated_and_skipped_records_are_warnings_unless_expected() {
         ),
     ] {
         // The expectations cover the harm.
-        assert_reads(&replay_under(text, &["kafka-4.4"], 1), Mark::Ok, &[]);
+        let covered = replay_under(text, &["kafka-4.4"], 1).verbose_text();
+        assert!(!covered.contains(part), "{covered}");
 
         let (text, _) = text.split_once("[[expect]]").unwrap();
         let document = replay_under(text, &["kafka-4.4"], 1);

@@ -345,11 +345,9 @@ impl PlanResults {
             totals.push(CheckTotal::new(check, plan.strictness()));
         }
 
-        // A producer is unused only if the user wrote it, and no run used it.
-        // In a run, only `needs_records::unused_producers` creates checks of the kind `Setting`.
-        let has_own_producers = !plan.scenario.file().producers.is_empty();
+        // The check of a used part only served to outrank the seeds that missed it.
         totals.retain(|total| {
-            total.check.kind != CheckKind::Setting || (has_own_producers && total.runs >= cell.runs)
+            total.check.kind != CheckKind::Part || total.check.status != Status::Held
         });
         cell.outcome = Outcome::of(&totals);
         if !cell.outcome.is_failure() {

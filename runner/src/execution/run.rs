@@ -15,7 +15,7 @@ use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Su
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
-use super::{evaluate, needs_records, settling, unvalidated};
+use super::{evaluate, settling, unused, unvalidated};
 use crate::verdicts::check::RunDigest;
 use crate::verdicts::harm::PRICED;
 use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Statistic, Status, Strictness};
@@ -37,8 +37,7 @@ impl FinishedRun {
         summary: RunSummary,
     ) -> Self {
         let mut checks = evaluate::checks(cell, expectations, &summary);
-        needs_records::skip_limits(cell, &summary, &mut checks);
-        checks.extend(needs_records::unused_producers(cell, &summary));
+        checks.extend(unused::checks(cell, &summary));
 
         // The order matters: each later step reads the statuses and policies that the gate has set.
         checks.iter_mut().for_each(|check| cell.gate.apply(check));

@@ -21,7 +21,7 @@ use crate::{CheckId, CheckKind, ExitCode, Fact};
 pub enum Outcome {
     /// A built-in property had nothing to test, or the check is about a scenario that the command has changed.
     NotApplicable,
-    /// The check held, is a probe with an answer, or is a harm that needs no warning.
+    /// The check held, is a probe with an answer, is a harm that needs no warning, or is a part that may be unused.
     #[default]
     Passed,
     /// An expected or allowed violation, or harm to clients that no expectation covers.
@@ -106,7 +106,7 @@ pub enum Policy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lack {
-    /// No record was offered, or none met a fault.
+    /// No record was offered, or none met the fault that the check is about.
     Records,
     /// The fault that the check is about did not happen.
     Fault,
@@ -331,7 +331,9 @@ impl Check {
 
         // The first arm that matches decides: kinds with a fixed outcome, then violations, then untested checks.
         match (self.kind, self.status) {
-            (_, Held) | (Harm, _) | (Probe, Allowed | Violated) => Outcome::Passed,
+            (_, Held) | (Harm, _) | (Probe, Allowed | Violated) | (Part, Allowed) => {
+                Outcome::Passed
+            }
             (SelfCheck, Allowed | Violated) => Outcome::Bug,
             (Start, _) => Outcome::NothingRan,
             (Completion, _) => Outcome::Incomplete,
@@ -567,7 +569,10 @@ impl CheckTotal {
 
     /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
     pub(crate) fn add_to(self, totals: &mut Vec<CheckTotal>) {
-        self.add_ranked(totals, |total| total.check.rank());
+        // A used part outranks one that is unused and allowed.
+        self.add_ranked(totals, |total| {
+            (total.check.lacks != Some(Lack::Records), total.check.rank())
+        });
     }
 
     /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds without a [`Lack`].

@@ -4,6 +4,7 @@
 //! decides how serious a failure is. The table at the end lists each [`Fact`]: a subject that needs no parameter.
 
 use isrlab_protocol::properties::Property;
+use isrlab_scenarios::ScenarioPart;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::summary::MetricId;
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,8 @@ pub enum CheckKind {
     Completion,
     /// A fault of the scenario happened.
     Fault,
+    /// A part of the scenario, such as a fault or a topic, took part in the run.
+    Part,
     /// The run was not cut short.
     Settling,
     /// A setting of the user took effect.
@@ -84,6 +87,8 @@ pub enum CheckId {
     Fault(String),
     /// All faults of one kind in a search.
     FaultKind(FaultKind),
+    /// A part of the scenario that a run can leave unused.
+    Part(ScenarioPart),
     /// An unused setting, by the name that `--allow` takes.
     Setting(String),
     /// A name of `--require` that no check has decided.
@@ -126,6 +131,7 @@ impl CheckId {
             ),
             Self::Fault(name) => (Fault, name.clone()),
             Self::FaultKind(kind) => (Probe, kind.name()),
+            Self::Part(part) => (Part, part.to_string()),
             Self::Setting(name) => (Setting, name.clone()),
             Self::Required(name) => (
                 Completion,

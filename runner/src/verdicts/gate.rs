@@ -17,7 +17,7 @@ pub struct Gate {
     /// The properties and invariants that must be tested and hold, whatever is expected or allowed.
     pub require: Vec<String>,
     /// The violations that do not fail: a name for [`Finding::is_named`], or `all`.
-    /// The name of an unused setting excuses that setting.
+    /// The name of an unused setting or part excuses only that.
     pub allow: Vec<String>,
 }
 
@@ -65,15 +65,18 @@ impl Gate {
         self.require.iter().any(|name| name == property)
     }
 
-    /// Whether the gate excuses a violation or an unused setting.
+    /// Whether the gate excuses a violation, or an unused setting or part.
     ///
-    /// Nothing excuses a failed self-check, and `all` covers no setting.
+    /// Nothing excuses a failed self-check, and `all` covers no setting or part.
     /// A name that allows a loss also allows its [risk](Finding::is_risk).
     pub fn allows(&self, check: &Check) -> bool {
-        if let CheckId::Setting(name) = &check.id {
-            return check.status == Status::NotTested && self.allow.contains(name);
+        let accepts_unused =
+            |name: &String| check.status == Status::NotTested && self.allow.contains(name);
+        match &check.id {
+            CheckId::Setting(name) => accepts_unused(name),
+            CheckId::Part(part) => accepts_unused(&part.allowed_name()),
+            _ => check.status == Status::Violated && self.names(check),
         }
-        check.status == Status::Violated && self.names(check)
     }
 
     /// Whether a name in `allow` covers the violation of `check`, even if that is already excused.

@@ -168,8 +168,9 @@ fn has_duplicates_beyond_mirrors(_: &ClusterSpec, summary: &RunSummary) -> bool 
 }
 
 /// Whether a time without a leader is more than a part of an outage.
-fn is_leaderless_beyond_outages(_: &ClusterSpec, summary: &RunSummary) -> bool {
-    value(LeaderlessMsMax, summary) - value(UnavailableMsMax, summary) > ELECTION_MS
+fn is_leaderless_beyond_outages(spec: &ClusterSpec, summary: &RunSummary) -> bool {
+    let threshold_ms = spec.outage_threshold.as_nanos() as f64 / 1e6;
+    value(LeaderlessMsMax, summary) - value(UnavailableMsMax, summary) > threshold_ms
 }
 
 /// Whether a consumer's pause is more than a part of an outage, in which there is nothing new to read.
@@ -178,8 +179,6 @@ fn pauses_beyond_outages(_: &ClusterSpec, summary: &RunSummary) -> bool {
 }
 
 const HOUR_MS: f64 = 3_600_000.0;
-/// Even a normal election leaves a partition without a leader, but not for this long.
-const ELECTION_MS: f64 = 1_000.0;
 const LONG_GAP_MS: f64 = ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6;
 
 /// The metrics that each outage raises. A percentile of the latency is none of them, because it can miss an outage.
@@ -242,7 +241,8 @@ pub static MAIN_METRICS: &[MainMetric] = &[
     metric(DiskFullMsMax).above(0.0),
     metric(SocketBufferFullMsMax).above(0.0),
     metric(RecordsDuplicated).above(0.0).only_if(has_duplicates_beyond_mirrors).warns("producers wrote {} twice", &[]),
-    metric(LeaderlessMsMax).above(ELECTION_MS).only_if(is_leaderless_beyond_outages),
+    metric(LeaderlessMsMax).above(0.0).only_if(is_leaderless_beyond_outages)
+        .warns("a partition had no leader for {}", &[]),
     metric(ConsumerGapMsMax).above(LONG_GAP_MS).only_if(pauses_beyond_outages)
         .warns("a consumer got no records for {}", &[ConsumerBehindMsMax]),
     metric(ConsumerBehindMsMax).above(0.0).only_if(ends_with_consumer_behind)

@@ -238,11 +238,14 @@ fn status(run: &FinishedRun, kind: CheckKind) -> Status {
     check.unwrap().status
 }
 
-/// Returns the checks that `--strict` rejects, except those about the generator's idle faults and settings.
+/// Returns the checks that `--strict` rejects, except those about the generator's idle parts and settings.
 fn objections(results: &PlanResults) -> Vec<String> {
     let rejected = results.checks.iter().filter(|total| {
         total.outcome > Outcome::Skipped
-            && !matches!(total.check.kind, CheckKind::Fault | CheckKind::Setting)
+            && !matches!(
+                total.check.kind,
+                CheckKind::Fault | CheckKind::Part | CheckKind::Setting
+            )
     });
     rejected
         .map(|total| format!("{}: {}", total.check.name, total.check.evidence))
@@ -509,12 +512,12 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
                 !objections(&results).is_empty(),
                 "{condition} passes with --duration {duration}"
             );
-            is_only_cut_short |= status(&run, CheckKind::Expectation) == Status::Held;
+            is_only_cut_short |= status(&run, CheckKind::Expectation) != Status::Violated;
         }
         Ok([
             ("loss", has_loss),
             ("wait", has_wait),
-            ("the values so far pass", is_only_cut_short),
+            ("the values so far do not fail", is_only_cut_short),
         ])
     });
 }

@@ -35,6 +35,7 @@ use crate::expect::{
 use crate::expression::parse;
 use crate::expression::words;
 use crate::file::{Duration, Expect, ExpectedEvents, PartitionChange, ScenarioFile};
+use crate::part::{ScenarioPart, Subject};
 use crate::suggest::{did_you_mean, excerpt};
 
 /// Where a scenario comes from. It decides which expectations apply.
@@ -78,22 +79,24 @@ pub(super) fn build(
             table,
             at,
         };
+        let under = builder.under()?.or_else(|| default_under.clone());
+        let given = table.given.as_ref().map(|text| builder.given(text));
+        let given = given.transpose()?;
+        let check = match builder.check() {
+            // An override may have removed something that a dropped expectation names.
+            Err(_) if is_dropped => ExpectationTest::Invalid,
+            check => check?,
+        };
+
         Ok(Expectation {
             index,
             sentence: table.that.clone(),
-            under: builder.under()?.or_else(|| default_under.clone()),
+            under,
             is_dropped,
-            given: table
-                .given
-                .as_ref()
-                .map(|text| builder.given(text))
-                .transpose()?,
+            given,
             subject: table.of.clone(),
-            check: match builder.check() {
-                // An override may have removed something that a dropped expectation names.
-                Err(_) if is_dropped => ExpectationTest::Invalid,
-                check => check?,
-            },
+            named_part: builder.named_part(&check),
+            check,
             span: at.span,
         })
     });
@@ -209,6 +212,41 @@ impl CheckBuilder<'_> {
             "is missing: the expectation checks nothing",
             "`holds`, `events` or `violates`",
         )
+    }
+
+    /// Returns the producer, topic or partition that `of` names for this `check`, and its records.
+    fn named_part(&self, check: &ExpectationTest) -> Option<(ScenarioPart, Subject)> {
+        // Each form of `of` ends with that name.
+        let name = self
+            .table
+            .of
+            .as_ref()?
+            .split_whitespace()
+            .last()?
+            .to_owned();
+        let partition = match check {
+            ExpectationTest::Metrics { subset, .. } => {
+                return match subset.clone()? {
+                    Subset::Producers(indexes) => {
+                        Some((ScenarioPart::Producer(name), Subject::Producers(indexes)))
+                    }
+                    Subset::Topic { partitions, .. } => {
+                        Some((ScenarioPart::Topic(name), Subject::Partitions(partitions)))
+                    }
+                    Subset::Formula(_) => None,
+                };
+            }
+            ExpectationTest::Sample(sample) => match sample.subject {
+                SampleScope::Partition { index, .. } => index,
+                SampleScope::Reader { partition, .. } => partition?,
+            },
+            ExpectationTest::Events(events) => events.partition,
+            ExpectationTest::ViolatesAt { partition, .. } => *partition,
+            _ => return None,
+        };
+
+        let records = Subject::Partitions(partition.0..partition.0 + 1);
+        Some((ScenarioPart::Partition(name), records))
     }
 
     /// Refuses the keys of other types of check. `deciding_key` chose the type, which also takes `other_keys`.

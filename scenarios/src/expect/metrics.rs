@@ -4,12 +4,13 @@
 //! `recovery_ms` is at least 3 s. So each metric is read as an [`Interval`] of possible values, and a condition
 //! is true, false or unknown. Here `recovery_ms <= 2s` fails, and `recovery_ms <= 10s` is not tested.
 //!
-//! There are four ways to read a metric:
+//! There are five ways to read a metric:
 //!
-//! - [`range`] has the values that fit the run's measurement.
+//! - [`range`] has the values that fit the run's measurement. A time that has not ended has no upper end.
 //! - [`counted`] has the values that count against a limit. A condition *fails* if it is false for them.
 //! - [`proven`] also allows for what the run did not test. A condition *holds* only if it is true for them.
-//! - [`eventual`] includes any rise after the end of the load.
+//! - [`so_far`] takes an unfinished wait or a rising gauge at its last value. It decides no result.
+//! - [`eventual`] adds any rise after the end of the load to that.
 //!
 //! Failing and holding both need evidence, so neither `!` nor arithmetic can turn a missing value into a pass.
 
@@ -92,18 +93,19 @@ impl ParsedCondition<RunQuantity> {
         truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
     }
 
-    /// Returns a metric that still rose after the load, if the condition holds only because it was read before.
+    /// Returns a metric that still rose after the load, if the condition is true only for its value before.
     pub(crate) fn rising_metric(&self, summary: &RunSummary) -> Option<MetricId> {
-        let is_broken_later =
-            self.is_proven(summary) && truth(&self.expression, summary, eventual) != Interval::TRUE;
-        if !is_broken_later {
+        let is_true = |read: fn(&Metric, &RunSummary) -> Interval| {
+            truth(&self.expression, summary, read) == Interval::TRUE
+        };
+        if !is_true(so_far) || is_true(eventual) {
             return None;
         }
 
-        let rising = self
-            .metrics()
-            .into_iter()
-            .find(|metric| eventual(metric, summary) != counted(metric, summary));
+        let rising = self.metrics().into_iter().find(|metric| {
+            let is_tested = metric.unmet_premise(summary).is_none();
+            is_tested && eventual(metric, summary) != so_far(metric, summary)
+        });
         rising.map(|metric| metric.id)
     }
 
@@ -114,7 +116,7 @@ impl ParsedCondition<RunQuantity> {
 
     /// Returns the distances from the condition's limits, the smallest first.
     pub(super) fn margins(&self, summary: &RunSummary) -> Vec<Margin> {
-        let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
+        let read = |quantity| truth(&Expression::Quantity(quantity), summary, so_far);
         margins(&self.expression, &read)
     }
 
@@ -128,12 +130,7 @@ impl ParsedCondition<RunQuantity> {
 
     /// Returns the value that the condition limits. If the condition fails, that is the value of the operand that fails.
     pub(super) fn measurement(&self, summary: &RunSummary) -> Option<Measurement> {
-        let with_open_end = |metric: &Metric, summary: &_| {
-            let Interval(low, high) = counted(metric, summary);
-            let is_open = metric.has_open_wait(summary);
-            Interval(low, if is_open { INFINITY } else { high })
-        };
-        let read = |quantity| truth(&Expression::Quantity(quantity), summary, with_open_end);
+        let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
         let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
         if !fails(&self.expression) {
             return measurement(&self.text, &self.expression, &read);
@@ -152,34 +149,6 @@ impl ParsedCondition<RunQuantity> {
             return None;
         }
         measurement(text, clause, &read)
-    }
-
-    /// Whether the condition holds only as long as records that meet a fault do not raise its metrics.
-    pub(super) fn needs_records_in_fault(&self, summary: &RunSummary) -> bool {
-        let read = |metric: &Metric, summary: &_| {
-            let Interval(low, high) = range(metric, summary);
-            if metric.needs.is_about_waits() {
-                Interval(low, INFINITY)
-            } else {
-                Interval(low, high)
-            }
-        };
-        truth(&self.expression, summary, read) != Interval::TRUE
-    }
-
-    /// Like [`Self::is_proven`], but `fault("NAME")` is true only if a record met that fault.
-    ///
-    /// `met_faults` has an entry for each fault, or none if the run did not track them.
-    pub(super) fn is_proven_by_met_faults(
-        &self,
-        summary: &RunSummary,
-        met_faults: &[bool],
-    ) -> bool {
-        let read = |quantity| match quantity {
-            RunQuantity::Fault(index) if met_faults.get(index) == Some(&false) => Interval::FALSE,
-            _ => truth(&Expression::Quantity(quantity), summary, proven),
-        };
-        Interval::of(&self.expression, &read) == Interval::TRUE
     }
 
     /// Whether the condition is false in every run in which all these metrics are 0.
@@ -293,7 +262,10 @@ fn range(metric: &Metric, summary: &RunSummary) -> Interval {
             MetricReading::Exact(value)
             | MetricReading::Rising(value)
             | MetricReading::Observed { value, .. },
-        ) => Interval::exactly(scaled(value)),
+        ) => Interval(
+            scaled(value),
+            final_value(metric, summary).map_or(scaled(value), |last| last.max(scaled(value))),
+        ),
         Some(MetricReading::Partial {
             value,
             with_unreported,
@@ -319,9 +291,33 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
     }
 }
 
-/// Like [`counted`], with any rise after the load.
+/// Returns the value at which an unfinished wait or a rising gauge ends: [`INFINITY`], unless that happened while the
+/// run settled. It is `None` for any other reading.
+fn final_value(metric: &Metric, summary: &RunSummary) -> Option<i128> {
+    use MetricReading::{Exact, Rising};
+    match (metric.reading(summary), metric.reading_after_load(summary)) {
+        _ if metric.has_open_wait(summary) => Some(INFINITY),
+        (Some(Rising(_)), Some(Exact(value))) => Some(scaled(value)),
+        (Some(Rising(_)), _) | (_, Some(Rising(_))) => Some(INFINITY),
+        _ => None,
+    }
+}
+
+/// Like [`counted`], but as if every wait and every gauge had ended when it was read.
+fn so_far(metric: &Metric, summary: &RunSummary) -> Interval {
+    match metric.reading(summary) {
+        Some(
+            MetricReading::Exact(value)
+            | MetricReading::Rising(value)
+            | MetricReading::Observed { value, .. },
+        ) => Interval::exactly(scaled(value)),
+        _ => counted(metric, summary),
+    }
+}
+
+/// Like [`so_far`], with any rise after the load.
 fn eventual(metric: &Metric, summary: &RunSummary) -> Interval {
-    let Interval(low, high) = counted(metric, summary);
+    let Interval(low, high) = so_far(metric, summary);
     match metric.reading_after_load(summary) {
         Some(MetricReading::Rising(_)) => Interval(low, INFINITY),
         Some(MetricReading::Exact(value) | MetricReading::Observed { value, .. })
@@ -338,16 +334,14 @@ fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
     if metric.unmet_premise(summary).is_some() {
         return Interval::UNKNOWN;
     }
-    match metric.reading(summary) {
-        Some(MetricReading::Observed {
-            value, with_missed, ..
-        }) => Interval(scaled(value), scaled(with_missed)),
-        Some(MetricReading::Unacknowledged { missed_ns, .. }) => {
-            let Interval(low, high) = range(metric, summary);
-            Interval(low, high.max(missed_ns.into()))
-        }
-        _ => range(metric, summary),
-    }
+
+    let Interval(low, high) = range(metric, summary);
+    let with_missed = match metric.reading(summary) {
+        Some(MetricReading::Observed { with_missed, .. }) => scaled(with_missed),
+        Some(MetricReading::Unacknowledged { missed_ns, .. }) => missed_ns.into(),
+        _ => high,
+    };
+    Interval(low, high.max(with_missed))
 }
 
 /// Returns the inclusive limits that comparisons with constants, joined by `&&`, put on a metric.
@@ -422,15 +416,17 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
             "{name} is only known for the topic, because the loss began too far back in a shared partition"
         ),
         None => format!("{name} has no value"),
-        Some(MetricReading::Observed { value, .. }) if metric.has_open_wait(summary) => {
-            format!("{name} >= {} (the run ended first)", with_unit(value))
-        }
         Some(
             MetricReading::Exact(value)
             | MetricReading::Rising(value)
             | MetricReading::Observed { value, .. },
         ) => {
-            format!("{name} = {}", with_unit(value))
+            let Interval(low, high) = range(metric, summary);
+            if low < high {
+                format!("{name} >= {} (the run ended first)", with_unit(value))
+            } else {
+                format!("{name} = {}", with_unit(value))
+            }
         }
         Some(MetricReading::Partial {
             value,

@@ -43,6 +43,7 @@ pub(crate) use sample::{SampleCheck, SampleQuantity, SampleScope};
 use serde::{Deserialize, Serialize};
 
 use crate::source::SourceSpan;
+use crate::{COUNTEREXAMPLE_MARK, ScenarioPart, Subject};
 
 /// One checked `[[expect]]` table.
 #[derive(Clone, Debug)]
@@ -57,6 +58,8 @@ pub struct Expectation {
     pub(crate) given: Option<ParsedCondition<RunQuantity>>,
     /// The value of `of`.
     pub(crate) subject: Option<String>,
+    /// The producer, topic or partition in `of`.
+    pub(crate) named_part: Option<(ScenarioPart, Subject)>,
     pub(crate) check: ExpectationTest,
     /// The place of the table in the file.
     pub(crate) span: SourceSpan,
@@ -204,43 +207,41 @@ impl Expectation {
         }
     }
 
-    /// Whether it is an upper limit on waits or failures, and no record of its subject met a fault of the scenario.
-    ///
-    /// If `given` names faults, the records must meet those. Another fault says nothing about them.
-    pub fn misses_faults(&self, summary: &RunSummary) -> bool {
-        let ExpectationTest::Metrics { condition, subset } = &self.check else {
-            return false;
-        };
-        let selected = subset.as_ref().map(|subset| summary.select(subset));
-        let subject = selected.as_ref().unwrap_or(summary);
-
-        let met_faults = &subject.history.met_faults;
-        let misses_given = self
-            .given
-            .as_ref()
-            .is_some_and(|given| !given.is_proven_by_met_faults(summary, met_faults));
-        (subject.history.misses_faults() || misses_given)
-            && condition.needs_records_in_fault(subject)
+    /// Returns the producer, topic or partition in `of`, and its records.
+    pub fn named_part(&self) -> Option<&(ScenarioPart, Subject)> {
+        self.named_part.as_ref()
     }
 
-    /// Whether its `given` names a fault.
-    pub fn names_a_fault(&self) -> bool {
-        self.given
+    /// Returns the indexes of the faults that its `given` names.
+    pub fn given_faults(&self) -> impl Iterator<Item = usize> {
+        let quantities = self
+            .given
             .iter()
-            .flat_map(|given| given.expression.quantities())
-            .any(|quantity| matches!(quantity, RunQuantity::Fault(_)))
+            .flat_map(|given| given.expression.quantities());
+        quantities.filter_map(|quantity| match quantity {
+            RunQuantity::Fault(index) => Some(index),
+            RunQuantity::Metric(_) => None,
+        })
+    }
+
+    /// Whether it says that a property or an invariant is violated, in the run or in the model that the run repeats.
+    pub(crate) fn expects_a_violation(&self) -> bool {
+        match self.check {
+            ExpectationTest::Violates(..) | ExpectationTest::ViolatesInvariant(_) => true,
+            ExpectationTest::ViolatesAt { name, .. } if name != NOTHING => true,
+            _ => self.sentence.contains(COUNTEREXAMPLE_MARK),
+        }
     }
 
     /// Whether its `given` is not proven, and names a fault that did not happen in this run.
     pub fn awaits_idle_fault(&self, summary: &RunSummary) -> bool {
-        let is_idle_fault = |quantity| {
-            let faults = &summary.exercised.faults;
-            matches!(quantity, RunQuantity::Fault(index) if matches!(faults.get(index), Some((_, 0))))
-        };
-        self.given.as_ref().is_some_and(|given| {
-            let quantities = given.expression.quantities();
-            !given.is_proven(summary) && quantities.into_iter().any(is_idle_fault)
-        })
+        let faults = &summary.exercised.faults;
+        let is_idle = |index: usize| matches!(faults.get(index), Some((_, 0)));
+        let is_unproven = self
+            .given
+            .as_ref()
+            .is_some_and(|given| !given.is_proven(summary));
+        is_unproven && self.given_faults().any(is_idle)
     }
 
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
@@ -264,7 +265,7 @@ impl Expectation {
             ExpectationTest::Events(check) => check.expects_a_change(),
             _ => true,
         };
-        self.names_a_fault() || describes_course
+        self.given_faults().next().is_some() || describes_course
     }
 
     /// Whether the time after a cluster's recovery can decide the result, as for a total, a rate or a percentile.

@@ -39,6 +39,7 @@ mod topic;
 mod value;
 mod write;
 
+use crate::part::ScenarioPart;
 use std::collections::BTreeMap;
 
 pub use broker::*;
@@ -93,7 +94,8 @@ pub struct ScenarioFile {
     /// Events at exactly this time still count.
     pub duration: NonZeroDuration,
     /// Whether the scenario is meant to end early, for example during an outage or a reassignment. It is then
-    /// not reported as [cut short](verdicts.md#runs-settle). Default: `false`.
+    /// not reported as [cut short](verdicts.md#runs-settle). A time that has not ended stays a lower bound.
+    /// Default: `false`.
     #[serde(rename = "open.ended")]
     pub open_ended: Option<bool>,
     /// Seed of all random draws. Default: `1`.
@@ -105,7 +107,7 @@ pub struct ScenarioFile {
     #[schemars(extend("x-one-or-many" = true))]
     pub compare: Vec<ProfileName>,
     /// Violations that do not fail a run, as with [`--allow`](verdicts.md#require-and-allow):
-    /// causes, properties, or `PROPERTY:CAUSE`. Also unused settings. Default: none.
+    /// causes, properties, or `PROPERTY:CAUSE`. Also unused settings and parts, such as `fault.crash`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub allow: Vec<String>,
@@ -216,6 +218,24 @@ pub struct ScenarioFile {
 }
 
 impl ScenarioFile {
+    /// Returns the parts that a run can leave unused, without single partitions and clones.
+    pub fn parts(&self) -> impl Iterator<Item = ScenarioPart> {
+        let faults = self
+            .faults
+            .iter()
+            .map(|table| ScenarioPart::Fault(table.name.clone()));
+        let topics = self
+            .topics
+            .iter()
+            .map(|table| ScenarioPart::Topic(table.name.clone()));
+        let producers = self
+            .producers
+            .iter()
+            .map(|table| ScenarioPart::Producer(table.name.clone()));
+        let groups = [ScenarioPart::Producers, ScenarioPart::Readers];
+        itertools::chain!(faults, topics, producers, groups)
+    }
+
     /// Returns a sentence for each producer with clones and a rate in bytes. It gives their total rate.
     pub fn clone_rates(&self) -> impl Iterator<Item = String> {
         self.producers.iter().filter_map(|table| {

@@ -323,6 +323,14 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    /// Reports to the monitor that records no longer wait in the producer.
+    #[inline(always)]
+    fn complete(&mut self, partition: u32, records: u32) {
+        let stream = self.stream(partition);
+        self.cx
+            .report(|monitor, _| monitor.on_completed(stream, records));
+    }
+
     fn stream(&self, partition: u32) -> Stream {
         Stream {
             producer: self.sockets.producer,
@@ -461,14 +469,19 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         let event = if was_blocked {
             RecordEvent::Unblocked { stream, records }
         } else {
+            self.cx
+                .report(|monitor, _| monitor.on_offered(stream, records));
             RecordEvent::Sent { stream, records }
         };
         self.cx.emit(event);
     }
 
     fn blocked(&mut self, partition: u32, records: u32, shortage: Shortage) {
+        let stream = self.stream(partition);
+        self.cx
+            .report(|monitor, _| monitor.on_offered(stream, records));
         self.cx.emit(RecordEvent::Blocked {
-            stream: self.stream(partition),
+            stream,
             records,
             shortage,
         });
@@ -480,6 +493,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.call_back(batch, None);
+        self.complete(batch.partition, batch.records);
         self.stats().requests_acked += 1;
         self.stats().records_acked += u64::from(batch.records);
         self.cx.emit(RecordEvent::Acknowledged {
@@ -513,6 +527,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.call_back(batch, Some(error));
+        self.complete(batch.partition, batch.records);
         self.count_failure();
         self.cx.emit(RecordEvent::Failed {
             batch: self.event_batch(batch),
@@ -538,6 +553,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
             self.timed_out(partition, ProducerTimeout::MaxBlock);
         }
 
+        self.complete(partition, records);
         // Refused records count as one request, which has failed.
         self.stats().requests += 1;
         self.count_failure();

@@ -58,14 +58,7 @@ impl HistoryChecker {
             Change::Broker(change) if change.kind == BrokerChangeKind::RegistrationTimedOut => {
                 self.recovery.broker_stopped(now, change.broker)
             }
-            Change::FaultStarted {
-                fault, ref scope, ..
-            } => {
-                self.waits
-                    .exposure
-                    .on_fault(now, fault, scope, &self.config);
-                self.recovery.fault_started(now);
-            }
+            Change::FaultStarted { .. } => self.recovery.fault_started(now),
             Change::FaultEnded { .. } => self.recovery.fault_ended(now),
             _ => {}
         }

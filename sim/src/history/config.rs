@@ -27,21 +27,6 @@ pub struct CheckerConfig {
     pub partitions: Vec<PartitionInfo>,
     /// All producers. Events identify a producer by its index here.
     pub producers: Vec<ProducerInfo>,
-    /// All faults. Events identify a fault by its index here.
-    ///
-    /// Without any, the checker does not ask whether records met them.
-    pub faults: Vec<FaultInfo>,
-}
-
-/// What the checker must know to decide whether a record meets a fault.
-///
-/// A record *meets* a fault if it is offered or waits while the fault is active.
-#[derive(Clone, Debug)]
-pub struct FaultInfo {
-    /// How long each occurrence is active; `None` for the rest of the run.
-    pub length: Option<SimDuration>,
-    /// The ids of the brokers that run a controller. For a fault of a rack with a controller, also that rack's brokers.
-    pub controllers: Vec<i32>,
 }
 
 /// What the checker must know of a partition before the first event.

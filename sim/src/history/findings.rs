@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use super::exposure::met_by_any;
 use super::{
     Health, LatencyDistribution, LatencyQuantiles, MirrorCounts, Outages, Overview,
     ProducerFindings, ReadCounts, RecordCounts, Recovery, Timeline,
@@ -27,8 +26,6 @@ pub struct Findings {
     pub stored: BTreeMap<PartitionIndex, u64>,
     /// Whether these findings cover only some producers, and their share of a loss is unknown. False for a whole run.
     pub has_unknown_losses: bool,
-    /// For each of [`super::CheckerConfig::faults`], whether a record was offered or waited while it was active.
-    pub met_faults: Vec<bool>,
     /// What consumers read, read again or missed.
     pub reads: ReadCounts,
     /// What mirrors duplicated or skipped.
@@ -270,14 +267,8 @@ impl Findings {
             outages,
             open_outages,
             has_unknown_losses: producers.iter().any(|producer| producer.has_unknown_losses),
-            met_faults: met_by_any(producers.iter().copied(), self.met_faults.len()),
             ..Findings::default()
         }
-    }
-
-    /// Whether the scenario has faults, and no record met any of them.
-    pub fn misses_faults(&self) -> bool {
-        !self.met_faults.is_empty() && !self.met_faults.contains(&true)
     }
 
     /// Returns the first violation that shows a bug in isrlab.

@@ -24,8 +24,6 @@ pub struct ProducerFindings {
     pub appended: u64,
     /// The producer's share of a loss is not known, so `records` may count lost records as kept.
     pub has_unknown_losses: bool,
-    /// Like [`super::Findings::met_faults`], for its own records.
-    pub met_faults: Vec<bool>,
     /// The partitions in which an outage of its own records never ended.
     pub open_outages: Vec<PartitionIndex>,
     /// See [`super::Outages::has_missed_failures`].

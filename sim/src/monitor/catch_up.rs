@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Monitor, View};
+use super::{Monitor, REJOIN_TIME, View};
 use crate::engine::{SimDuration, SimTime};
 use crate::summary::Growth;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -86,7 +86,10 @@ impl Monitor {
                 }
 
                 // `lag` includes stopped brokers but no pending moves. For `bytes` it is the other way round.
-                if record.replicas.contains(slot) {
+                // The lag of a follower that keeps up is only the records in flight, and does not grow.
+                let keeps_up = record.membership.has_read_to_end(slot)
+                    && view.has_fetched_since(partition, slot, now - REJOIN_TIME);
+                if record.replicas.contains(slot) && !keeps_up {
                     lag = lag.saturating_add(
                         view.follower_lag(view.latest_log(partition), view.replica_on(host)),
                     );

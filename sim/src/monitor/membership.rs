@@ -152,6 +152,11 @@ pub(super) struct Membership {
 }
 
 impl Membership {
+    /// Whether the last fetch of the follower in `slot` read up to the log end.
+    pub(super) fn has_read_to_end(&self, slot: ReplicaSlot) -> bool {
+        self.followers[slot].streak.is_some()
+    }
+
     /// Starts a leader epoch. As in the model, its members have the committed records.
     pub(super) fn new(replica: &Replica, now: SimTime) -> Self {
         let leader = replica.state();

@@ -15,6 +15,7 @@
 
 mod availability;
 mod catch_up;
+mod exposure;
 mod fencing;
 mod invariants;
 mod lag;
@@ -28,6 +29,8 @@ mod state;
 mod streak;
 mod suspects;
 
+use exposure::Tracker;
+pub(crate) use exposure::{Action, ActionTarget, Awaited};
 use fencing::Silences;
 use invariants::InvariantChecker;
 use lag::Lags;
@@ -185,6 +188,7 @@ pub(crate) struct Monitor {
     retries: Retries,
     silences: Silences,
     lags: Lags,
+    exposure: Tracker,
     backlog: catch_up::BacklogReadings,
 
     /// The changes that [`Self::flush`] has not reported yet.
@@ -216,8 +220,10 @@ impl Monitor {
 
         let mut stats = RunSummary::default();
         stats.catch_up.was_out_of_sync = vec![false; partitions.len()];
+        let lags = Lags::new(spec, partitions.len());
         Monitor {
             stats,
+            exposure: Tracker::new(spec, partitions.len(), &lags.readers),
             backlog: catch_up::BacklogReadings::new(spec.duration),
             checks_properties: spec.checks_properties,
             outage_threshold: spec.outage_threshold,
@@ -232,7 +238,7 @@ impl Monitor {
             partitions,
             retries: Retries::new(spec),
             silences: Silences::new(brokers.len()),
-            lags: Lags::new(spec, config.partitions.len()),
+            lags,
             is_serving: vec![true; brokers.len()],
             is_fenced: vec![false; brokers.len()],
             replicated: vec![ReplicatedBytes::default(); brokers.len()],
@@ -692,6 +698,9 @@ impl Monitor {
             if was_serving || !broker.is_serving() {
                 continue;
             }
+            if !broker.is_stopping() {
+                self.exposure.on_restarted(changed);
+            }
 
             let leading_replicas = broker
                 .replicas()
@@ -750,6 +759,8 @@ impl Monitor {
         for position in consumers.iter().flat_map(Consumer::positions) {
             let (_, log) = view.latest_leader(position.partition);
             if log.log_end_offset > position.offset {
+                self.stats.consumers.has_open_gap |=
+                    now - position.up_to_date > ConsumerStats::LONG_GAP;
                 self.on_consumer_gap(position.partition, position.up_to_date..now);
             }
         }
@@ -768,6 +779,7 @@ impl Monitor {
             self.count_replicas_outside_isr(partition, now);
 
             for slot in 0..view.config.partitions[partition].hosts.len() {
+                self.stats.has_open_hw_stall |= self.is_stalled(partition, slot, now);
                 self.end_stall(partition, slot, now);
 
                 // The history checker compares this with its own copy of the log.
@@ -785,6 +797,9 @@ impl Monitor {
 
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();
-        self.stats.clone()
+        RunSummary {
+            exposure: self.exposure.result.clone(),
+            ..self.stats.clone()
+        }
     }
 }

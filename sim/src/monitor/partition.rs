@@ -283,6 +283,16 @@ impl Monitor {
         }
     }
 
+    /// Whether the high watermark of the leader in `slot` has stood still for long enough to count as a stall.
+    pub(super) fn is_stalled(
+        &self,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        now: SimTime,
+    ) -> bool {
+        now - self.partitions[partition].behind_since[slot] > HW_STALL_THRESHOLD
+    }
+
     /// Whether any leader of the partition has committed a record.
     pub(crate) fn has_committed(&self, partition: PartitionIndex) -> bool {
         self.partitions[partition].committed > 0

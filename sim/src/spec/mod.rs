@@ -775,6 +775,23 @@ impl Arrivals {
         }
     }
 
+    /// Whether a higher rate would give more arrivals around `time`. That is not so before the first arrival, after
+    /// the last, between two bursts, or for recorded times.
+    pub fn are_under_way(&self, time: SimTime) -> bool {
+        let (until, is_in_burst) = match *self {
+            Arrivals::Constant { until, .. }
+            | Arrivals::Poisson { until, .. }
+            | Arrivals::Paused { until, .. }
+            | Arrivals::Ramp { until, .. } => (until, true),
+            Arrivals::OnOff { on, off, until, .. } => (
+                until,
+                time.as_nanos() % (on + off).as_nanos() < on.as_nanos(),
+            ),
+            Arrivals::Recorded { .. } => return false,
+        };
+        is_in_burst && self.start() <= time && until.is_none_or(|until| time < until)
+    }
+
     /// Whether the arrivals go on for ever after `time`, at one mean rate and without bursts.
     pub fn is_steady_from(&self, time: SimTime) -> bool {
         match *self {

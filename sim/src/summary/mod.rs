@@ -9,6 +9,7 @@
 mod backlog;
 mod bottleneck;
 mod cut_short;
+mod exposure;
 mod growth;
 mod invariant;
 mod lag;
@@ -20,6 +21,7 @@ mod subset;
 pub use backlog::{Backlog, BacklogState};
 pub use bottleneck::{Bottleneck, LimitKind};
 pub use cut_short::CutShort;
+pub use exposure::{Exposure, FaultExposure};
 pub(crate) use growth::Growth;
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
@@ -102,6 +104,8 @@ pub struct RunSummary {
     /// The longest time in which a high watermark stood still below the log end offset, in nanoseconds.
     /// It can be too short for a stall.
     pub hw_pause_max_ns: u64,
+    /// Whether a high watermark is still stalled.
+    pub has_open_hw_stall: bool,
     /// The first [`HwPause::LISTED_MAX`] such times that exceeded half the outage threshold.
     pub hw_pauses: Vec<HwPause>,
     /// The most records of a leader's log that a follower lacked.
@@ -175,6 +179,8 @@ pub struct RunSummary {
     pub lag: LagSummary,
     /// Whether the faults had an effect, and the checks anything to test.
     pub exercised: Exercised,
+    /// The records that met each fault.
+    pub exposure: Exposure,
 }
 
 /// A broker that never returns.
@@ -455,6 +461,8 @@ pub struct ConsumerStats {
     /// The longest time in which a consumer got no records although there were new ones,
     /// in nanoseconds.
     pub gap_max_ns: u64,
+    /// Whether such a time has exceeded [`Self::LONG_GAP`], and has not ended.
+    pub has_open_gap: bool,
     /// The longest period that the load [missed](crate::history::Outages::missed) in a partition with a consumer,
     /// in nanoseconds.
     pub missed_max_ns: u64,
@@ -465,6 +473,8 @@ pub struct ConsumerStats {
     pub caught_up_min_ns: u64,
     /// Whether a consumer is [behind](BacklogState::is_behind).
     pub is_behind: bool,
+    /// Whether the backlog of such a consumer still grows; see [`Backlog::growth_per_s`].
+    pub is_falling_behind: bool,
     /// The longest time for which a consumer was behind without a break, in nanoseconds.
     pub behind_max_ns: u64,
 }

@@ -18,13 +18,11 @@ use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::history::{
-    CheckerConfig, DeliveryLimits, FaultInfo, Outages, PartitionInfo, ProducerInfo,
-};
+use crate::history::{CheckerConfig, DeliveryLimits, Outages, PartitionInfo, ProducerInfo};
 use crate::monitor::Monitor;
 use crate::spec::{
-    BatchLimits, ClusterSpec, ConsumerSpec, EarlierEpochs, FaultSpec, Node, PartitionSpec,
-    PartitionStart, REPLICAS_MAX, SpecError, Target, TimerPhases,
+    BatchLimits, ClusterSpec, ConsumerSpec, EarlierEpochs, PartitionSpec, PartitionStart,
+    REPLICAS_MAX, SpecError, TimerPhases,
 };
 use crate::timestamps::Timestamps;
 use isrlab_protocol::client::{Leader, OffsetReset, VersionedLeaders};
@@ -356,31 +354,6 @@ impl Cluster {
             has_elr: spec.profile.has_elr(),
             partitions: partitions.collect(),
             producers: producers.collect(),
-            faults: spec
-                .faults
-                .iter()
-                .map(|fault| self.fault_info(fault))
-                .collect(),
-        }
-    }
-
-    /// Describes a fault for the history checker.
-    fn fault_info(&self, fault: &FaultSpec) -> FaultInfo {
-        // A dedicated voter has no `broker.id`. If the fault hits its rack, that rack's brokers stand in for it.
-        let mut controllers = Vec::new();
-        for voter in &self.spec.quorum.voters {
-            if let Node::Broker(id) = voter.node {
-                controllers.push(id);
-            } else if voter.faults.contains(&fault.name) {
-                controllers.extend(fault.effect.target().iter().flat_map(Target::ids));
-            }
-        }
-
-        let length = fault.effect.length();
-        let has_length = !length.is_zero() && !fault.effect.is_operation();
-        FaultInfo {
-            length: has_length.then_some(length),
-            controllers,
         }
     }
 

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use super::actions::Applied;
 use super::{Cluster, view};
 use crate::clients::MirrorTask;
 use crate::engine::{RandomStream, Scheduler, SimDuration, SimTime, Streams};
@@ -574,8 +575,25 @@ impl Cluster {
         let has_stopped_broker = brokers
             .iter()
             .any(|&broker| !self.brokers[broker].is_running());
-        let mut stopped = Vec::new();
-        let mut has_effect = self.apply(index, &spec, &brokers, &mut stopped, observer);
+        self.environment.monitor.end_actions(now);
+        let mut applied = Applied {
+            fault,
+            spec: &spec,
+            brokers: &brokers,
+            stopped: Vec::new(),
+            has_truncated: false,
+        };
+        // After a deletion, the records that a reader had still to read are gone. So find those first.
+        if matches!(spec.effect, FaultEffect::Partition(..)) {
+            self.begin_actions(&applied);
+            self.measure_lags();
+        }
+
+        let truncated_before = self.environment.monitor.stats.records_truncated;
+        let mut has_effect = self.apply(index, &spec, &brokers, &mut applied.stopped, observer);
+        applied.has_truncated = self.environment.monitor.stats.records_truncated > truncated_before;
+        // A link or a broker that the fault does not find now can appear while it lasts.
+        let may_act = has_effect || matches!(spec.effect, FaultEffect::Links { .. });
         if has_effect && self.slows_only_stopped_brokers(&spec.effect, &brokers) {
             has_effect = false;
             let stays = matches!(
@@ -590,6 +608,9 @@ impl Cluster {
             });
         }
         has_effect |= self.apply_to_voters(&spec);
+        if has_effect || may_act {
+            self.begin_actions(&applied);
+        }
         self.check_quorum(observer);
         // A fault with several steps, such as a rolling restart, takes its first step now. It ends only with the
         // operator's last command.
@@ -614,7 +635,9 @@ impl Cluster {
             self.faults[fault].obstacle.get_or_insert(obstacle);
         }
         observer.emit(now, Evidence::FaultApplied { fault, has_effect });
-        self.environment.monitor.on_fault_started(index, &stopped);
+        self.environment
+            .monitor
+            .on_fault_started(index, &applied.stopped);
         self.check_invariants();
 
         if end > now {
@@ -947,6 +970,10 @@ impl Cluster {
 
     /// Ends the oldest active occurrence of a fault.
     pub(super) fn end_fault(&mut self, index: u32, observer: &mut dyn Observer) {
+        // A reader may have started during the fault, and waited without any event.
+        self.environment.monitor.request_scan();
+        self.measure_lags();
+
         self.environment.monitor.on_fault_ended(index);
         self.check_invariants();
         let fault = index as usize;

@@ -17,6 +17,7 @@
 //! - A *sample* reports the state of the partitions or the hardware, at a fixed interval.
 //! - An *invariant* is a condition that the user has written, and that the monitor checks.
 
+mod actions;
 mod build;
 mod fault;
 mod lag;

@@ -279,6 +279,11 @@ impl Cluster {
             Work::Restarts(work) => self.restart_brokers(work, completed, observer),
             Work::Moves(work) => self.move_partitions(work, completed, observer),
         };
+        let commands_left = work.commands_left();
+        let has_sent_command = commands_left < commands_before;
+        if has_sent_command {
+            self.environment.monitor.request_scan();
+        }
         self.propagate(observer);
 
         let now = self.now();
@@ -286,12 +291,14 @@ impl Cluster {
         if let Some(delay) = delay {
             let scheduler = &mut self.environment.scheduler;
             scheduler.schedule(now + delay, Scheduled::OperatorStep(index));
+        } else {
+            self.environment
+                .monitor
+                .on_operation_finished(index as usize);
         }
         summary.finished = (summary.steps_completed == summary.steps).then_some(now);
 
         // Waiting for the cluster is no disturbance. A command between two waits is one, for an instant.
-        let commands_left = work.commands_left();
-        let has_sent_command = commands_left < commands_before;
         let will_wait = commands_left > 0 && work.waits_for_cluster();
         if *is_command_waiting && (!will_wait || has_sent_command) {
             *is_command_waiting = false;

@@ -14,6 +14,10 @@ use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.
     pub(crate) fn snapshot(&mut self, now: SimTime) -> RunSummary {
+        // The faults without a length end here.
+        self.environment.monitor.request_scan();
+        self.measure_lags();
+
         // `finish` closes the monitor's open periods, so the run continues with a copy from before.
         let monitor = self.environment.monitor.clone();
         let summary = self.finish(now, &mut NoObserver);

@@ -53,7 +53,6 @@ impl Script {
             }),
         };
         let checker = HistoryChecker::new(CheckerConfig {
-            faults: Vec::new(),
             duration: ms(100_000),
             quiet_time: ms(60_000),
             outage_threshold: ms(1_000),

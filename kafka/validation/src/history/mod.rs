@@ -79,8 +79,6 @@ pub(crate) fn check(plan: &RealRunPlan, run: &Observations<'_>) -> Findings {
     }
     let mut checker = HistoryChecker::new(CheckerConfig {
         producers,
-        // With an empty list, the checker skips its test of whether records were sent while each fault was active.
-        faults: Vec::new(),
         // Clients do not see the high watermark move, so an acknowledgement counts as the commit.
         observes_commits: false,
         ..plan.checker.clone()

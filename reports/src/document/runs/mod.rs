@@ -474,7 +474,15 @@ fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
         .take(plan.profiles.len())
         .map(|cell| &cell.spec);
     let faults = problems::occasional_faults(results);
-    chain!(faults, missing, parts, rates, clients::differences(specs))
+    let unused = problems::allowed_parts(results);
+    chain!(
+        faults,
+        unused,
+        missing,
+        parts,
+        rates,
+        clients::differences(specs)
+    )
 }
 
 /// States that simulated runs are deterministic.

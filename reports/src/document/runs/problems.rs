@@ -234,6 +234,19 @@ pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
     sentences.collect()
 }
 
+/// Returns a sentence that lists the unused parts that `allow` accepts; `None` without any.
+pub(super) fn allowed_parts(results: &PlanResults) -> Option<String> {
+    let totals = results.of_kind(CheckKind::Part);
+    let allowed = totals.filter(|total| total.check.status == Status::Allowed);
+    let names = listed(allowed.map(|total| &total.check.name).unique());
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} took no part, which is allowed.",
+            human::capitalized(&names)
+        )
+    })
+}
+
 /// Describes a harm to clients with its highest value, and says how to fail on it.
 fn warning(results: &PlanResults, group: &Group<'_>, metric: MetricId, cells: &str) -> String {
     let row = MAIN_METRICS.iter().find(|row| row.metric == metric);

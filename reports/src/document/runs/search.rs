@@ -14,7 +14,7 @@ use isrlab_runner::{
     CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, PlanResults, Policy, RunDifference,
     Status, quoted,
 };
-use isrlab_scenarios::ALLOW_ALL;
+use isrlab_scenarios::{ALLOW_ALL, CheckNames};
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
@@ -525,12 +525,14 @@ fn is_safe(results: &PlanResults) -> bool {
     limits.and_then(|limits| limits.safe).unwrap_or(true)
 }
 
-/// Lists the names that the user allowed, but that match no finding and no check of a setting.
+/// Lists the names that the user allowed, but that match no finding, no check of a setting, and no part.
 fn unused_allowances(results: &PlanResults, problems: &[Problem<'_>]) -> String {
     let is_setting = |name: &str| {
         let id = CheckId::Setting(name.to_owned());
         results.about(id).next().is_some()
     };
+    // A replay of the same scenario needs these names, so they are not worth a note.
+    let names = CheckNames::of_scenario(results.plan.scenario.file());
     let groups = problems.iter().flat_map(Problem::groups);
     let findings = groups.filter_map(finding_of).collect_vec();
     let is_found = |name: &str| findings.iter().any(|finding| finding.is_named(name));
@@ -538,7 +540,8 @@ fn unused_allowances(results: &PlanResults, problems: &[Problem<'_>]) -> String 
     let gate = results.plan.gate.with_scenario(&results.plan.scenario);
     gate.allow
         .iter()
-        .filter(|name| *name != ALLOW_ALL && !is_setting(name) && !is_found(name))
+        .filter(|name| *name != ALLOW_ALL && !names.is_part(name))
+        .filter(|name| !is_setting(name) && !is_found(name))
         .unique()
         .join(", ")
 }

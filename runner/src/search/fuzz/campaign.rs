@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use isrlab_protocol::properties::Property;
+use isrlab_scenarios::ScenarioPart;
 use isrlab_scenarios::file::Fault;
 use isrlab_scenarios::{Layer, LoadError, Scenario};
 use isrlab_sim::engine::SimTime;
@@ -21,7 +22,6 @@ use super::generate::{Sequence, kept_expectations};
 use super::length::{Extension, has_steady_load, shorten};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
-use crate::execution::needs_records::unused_producer_name;
 use crate::execution::panic::{Panic, catch_panic};
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
@@ -336,6 +336,11 @@ impl Attempt {
             // The user's expectations and invariants may stay untested in a sequence without faults, or if they are
             // conditional. Only the search as a whole must test them.
             if check.kind.is_users() && (!has_faults || has_own_premise(check, plan)) {
+                return None;
+            }
+
+            // A topic without records has its own entry, and does not weaken the test of the other topics.
+            if matches!(check.id, CheckId::Part(ScenarioPart::Topic(_))) {
                 return None;
             }
 
@@ -763,10 +768,9 @@ fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
                 check.evidence,
             ))
         }
-        // Report an unused producer only if the user defined it, and not if the fuzzer added it.
-        CheckId::Setting(name) => {
-            let mut producers = plan.scenario.file().producers.iter();
-            let is_users = producers.any(|table| unused_producer_name(table) == *name);
+        // Report an unused part only if the user defined it, and not if the fuzzer added it.
+        CheckId::Part(part) => {
+            let is_users = plan.scenario.file().parts().any(|own| own == *part);
             is_users.then_some(check)
         }
         CheckId::Expectation(index) => {

@@ -47,7 +47,7 @@ pub(crate) struct Readers<'a, 'b> {
 
 /// A client that reads a partition.
 #[derive(Clone, Copy, Debug)]
-enum Reader {
+pub(super) enum Reader {
     /// The consumer with this index.
     Consumer(usize),
     Mirror(ReaderPartition),
@@ -76,7 +76,7 @@ impl<R> Backlogs<R> {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lags {
     /// The readers of each partition; empty if the cluster has no reader.
-    readers: Vec<Vec<Reader>>,
+    pub readers: Vec<Vec<Reader>>,
     /// The backlog of each consumer, without those of mirrors.
     consumers: Vec<ConsumerRecord>,
     mirrors: Vec<Backlogs<MirrorRecord>>,
@@ -184,7 +184,7 @@ impl Lags {
     }
 
     /// Returns the number of committed records of a partition that a reader still has to process.
-    fn backlog(
+    pub(super) fn backlog(
         &self,
         reader: Reader,
         partition: PartitionIndex,
@@ -307,9 +307,10 @@ impl Monitor {
     #[inline(always)]
     pub(crate) fn has_stale_lags(&self) -> bool {
         !(self.lags.stale_followers.is_empty() && self.lags.stale_readers.is_empty())
+            || self.exposure.is_stale()
     }
 
-    /// Measures the lags that the last event may have changed.
+    /// Measures the lags that the last event may have changed, and finds the records that now meet a fault.
     #[inline]
     pub(crate) fn measure_lags(
         &mut self,
@@ -317,9 +318,12 @@ impl Monitor {
         readers: &Readers<'_, '_>,
         now: SimTime,
     ) {
-        let lags = &mut self.lags;
+        if self.exposure.is_stale() {
+            self.update_exposure(view, readers, now);
+        }
+
         let stats = &mut self.stats;
-        while let Some(partition) = lags.stale_followers.pop() {
+        while let Some(partition) = self.lags.stale_followers.pop() {
             let record = &self.partitions[partition];
             let leader = view.latest_log(partition);
             for slot in record.replicas.iter().filter(|&slot| slot != record.latest) {
@@ -328,10 +332,16 @@ impl Monitor {
             }
         }
 
-        while let Some(partition) = lags.stale_readers.pop() {
-            for index in 0..lags.readers[partition].len() {
-                let reader = lags.readers[partition][index];
-                let lag = lags.backlog(reader, partition, view, readers, now);
+        while let Some(partition) = self.lags.stale_readers.pop() {
+            for index in 0..self.lags.readers[partition].len() {
+                let reader = self.lags.readers[partition][index];
+                let lag = self.lags.backlog(reader, partition, view, readers, now);
+                if lag > 0 {
+                    self.on_unread(view, partition, index, now);
+                }
+
+                let lags = &mut self.lags;
+                let stats = &mut self.stats;
                 match reader {
                     Reader::Consumer(index) => {
                         let progress = readers.consumers[index].position(partition);
@@ -374,6 +384,7 @@ impl Monitor {
         let mut have_all_caught_up = !consumers.is_empty();
         let mut backlog = 0;
         let mut is_behind = false;
+        let mut is_falling_behind = false;
         let mut behind_max = SimDuration::ZERO;
         for (consumer, record) in consumers.iter().zip(&self.lags.consumers) {
             let time = record.catch_up_time(consumer, now);
@@ -381,12 +392,14 @@ impl Monitor {
             longest = longest.max(time.unwrap_or(now - consumer.start()));
             backlog += record.backlog.records;
             is_behind |= record.backlog.progress().is_behind();
+            is_falling_behind |= record.backlog.growth_per_s() > 0.0;
             behind_max = behind_max.max(record.backlog.longest_time_behind());
         }
 
         let stats = &mut self.stats.consumers;
         stats.backlog = backlog;
         stats.is_behind = is_behind;
+        stats.is_falling_behind = is_falling_behind;
         stats.behind_max_ns = behind_max.as_nanos();
         stats.caught_up_min_ns = longest.as_nanos();
         stats.caught_up_ns = have_all_caught_up.then_some(longest.as_nanos());

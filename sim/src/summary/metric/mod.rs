@@ -308,10 +308,6 @@ pub enum OverSeeds {
 pub enum Component {
     /// Brokers and their load.
     Brokers,
-    /// The waits of records, with their latencies, outages and failures.
-    Waits,
-    /// The waits of consumers for records.
-    ConsumerWaits,
     /// The controller's view of leaders, ISRs and brokers.
     Controller,
     /// Consumers, including those of mirrors.
@@ -331,16 +327,11 @@ pub enum Component {
 }
 
 impl Component {
-    /// Whether its metrics measure how long producers or consumers waited, or how their waits ended.
-    pub fn is_about_waits(self) -> bool {
-        matches!(self, Self::Waits | Self::ConsumerWaits)
-    }
-
     /// Whether the cluster has this part.
     pub fn is_in(self, spec: &ClusterSpec) -> bool {
         match self {
-            Self::Brokers | Self::Waits | Self::Controller => true,
-            Self::Consumers | Self::ConsumerWaits => !spec.consumers.is_empty(),
+            Self::Brokers | Self::Controller => true,
+            Self::Consumers => !spec.consumers.is_empty(),
             Self::Mirrors => !spec.lag.mirrors.is_empty(),
             Self::ShareGroups => !spec.lag.share_groups.is_empty(),
             Self::Readers | Self::Formulas => {
@@ -452,14 +443,13 @@ impl Metric {
 
     /// Whether its value includes a wait that never ended.
     pub fn has_open_wait(&self, summary: &RunSummary) -> bool {
-        self.needs == Component::Waits
-            && matches!(
-                self.reading(summary),
-                Some(MetricReading::Observed {
-                    has_open_wait: true,
-                    ..
-                })
-            )
+        matches!(
+            self.reading(summary),
+            Some(MetricReading::Observed {
+                has_open_wait: true,
+                ..
+            })
+        )
     }
 
     /// Returns the sentence of its [`Premise`] if the run did not meet it.

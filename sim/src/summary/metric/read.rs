@@ -47,10 +47,10 @@ pub(super) fn elapsed(time: TimeInState) -> Option<MetricReading> {
     gauge(MetricValue::Nanos(time.elapsed_ns), time.is_rising)
 }
 
-/// Reads the longest time without a leader. It counts as rising while a partition is offline.
+/// Reads the longest time without a leader. It counts as rising while a partition has none.
 pub(super) fn leaderless(summary: &RunSummary) -> Option<MetricReading> {
     let longest = MetricValue::Nanos(summary.history.leaderless_max.as_nanos());
-    gauge(longest, summary.history.health.counts.offline > 0)
+    gauge(longest, summary.history.leaderless_partitions > 0)
 }
 
 /// Reads the largest lag of a follower. It counts as rising if it grew under load, and a replica is still out of sync.
@@ -91,16 +91,13 @@ pub(super) fn outages(
         measure(&outages.with_missed()),
         outages.on_time_max,
     );
-    with_open_waits(reading, summary)
+    open_if(reading, !summary.history.open_outages.is_empty())
 }
 
-/// Marks a `reading` of the waits of records if one of those never ended.
-fn with_open_waits(
-    mut reading: Option<MetricReading>,
-    summary: &RunSummary,
-) -> Option<MetricReading> {
+/// Marks a `reading` of waits if one of those `is_open`, which means that it never ended.
+pub(super) fn open_if(mut reading: Option<MetricReading>, is_open: bool) -> Option<MetricReading> {
     if let Some(MetricReading::Observed { has_open_wait, .. }) = &mut reading {
-        *has_open_wait = !summary.history.open_outages.is_empty();
+        *has_open_wait = is_open;
     }
     reading
 }
@@ -109,7 +106,7 @@ fn with_open_waits(
 pub(super) fn longest_wait(summary: &RunSummary) -> Option<MetricReading> {
     let outages = &summary.history.outages;
     let reading = observed(outages.wait_max, longest_missed(summary), SimDuration::ZERO);
-    with_open_waits(reading, summary)
+    open_if(reading, !summary.history.open_outages.is_empty())
 }
 
 /// Returns the longest period that the load missed in any partition.
@@ -150,11 +147,26 @@ pub(super) fn consumer_behind(summary: &RunSummary) -> Option<MetricReading> {
 /// Reads the longest gap of a consumer. It could have been as long as a period that the load missed.
 pub(super) fn consumer_gap(summary: &RunSummary) -> Option<MetricReading> {
     let consumers = &summary.consumers;
-    observed(
+    let reading = observed(
         SimDuration::from_nanos(consumers.gap_max_ns),
         SimDuration::from_nanos(consumers.missed_max_ns),
         SimDuration::ZERO,
-    )
+    );
+    open_if(reading, consumers.has_open_gap)
+}
+
+/// Reads the largest lag of a consumer. It counts as rising if a consumer was falling behind under load.
+pub(super) fn consumer_lag(summary: &RunSummary) -> Option<MetricReading> {
+    let is_rising = summary.at(ReadAt::EndOfLoad).consumers.is_falling_behind;
+    gauge(MetricValue::Count(summary.consumers.lag_max), is_rising)
+}
+
+/// Reads the longest time for which a throttle held back replicas. It counts as rising while one is catching up.
+pub(super) fn throttled(summary: &RunSummary) -> Option<MetricReading> {
+    let times_ns = summary.throttled.iter().map(|usage| usage.limited_ns);
+    let longest_ns = times_ns.max().unwrap_or(0);
+    let is_rising = longest_ns > 0 && summary.catch_up.replicas > 0;
+    gauge(MetricValue::Nanos(longest_ns), is_rising)
 }
 
 pub(super) fn has_failed(progress: BacklogState) -> bool {
@@ -262,14 +274,15 @@ pub(super) fn highest_lag(counts: LagCounts) -> Option<MetricReading> {
     })
 }
 
-/// Reads the most records that one of the backlogs ever had.
+/// Reads the most records that one of the backlogs ever had. It counts as rising while a reader is falling behind.
 pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<MetricReading> {
-    signed(
-        backlogs
-            .map(|backlog| backlog.records_max)
-            .max()
-            .unwrap_or(0),
-    )
+    let mut records_max = 0;
+    let mut is_rising = false;
+    for backlog in backlogs {
+        records_max = backlog.records_max.max(records_max);
+        is_rising |= backlog.growth_per_s() > 0.0;
+    }
+    gauge(MetricValue::Count(records_max), is_rising)
 }
 
 fn end(summary: &RunSummary) -> SimTime {

@@ -186,14 +186,14 @@ metrics! {
     UnavailableMs {
         name: "unavailable_ms", label: "sum of outages", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Harm, premise: WAITED,
+        needs: Brokers, on_real_brokers: Harm, premise: WAITED,
         read: |run| outages(run, Timelines::total),
         doc: "Total time of outages, summed over partitions. A partition has an outage while its records wait too long, by default for more than 1 s.",
     }
     UnavailableMsMax {
         name: "unavailable_ms_max", label: "longest outage", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: Waits, on_real_brokers: Harm, premise: WAITED,
+        needs: Brokers, on_real_brokers: Harm, premise: WAITED,
         read: |run| outages(run, Timelines::longest),
         doc: "Longest outage of one partition.",
     }
@@ -266,7 +266,7 @@ metrics! {
         name: "hw_stalled_ms_max", label: "longest commit stall", prominence: Detail,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
         needs: Brokers, on_real_brokers: Unobserved, premise: APPENDED,
-        read: |run| above_threshold(if run.hw_stalls > 0 { run.hw_pause_max_ns } else { 0 }, run.hw_pause_max_ns),
+        read: |run| open_if(above_threshold(if run.hw_stalls > 0 { run.hw_pause_max_ns } else { 0 }, run.hw_pause_max_ns), run.has_open_hw_stall),
         doc: "Longest of the periods in `hw_stalls`.",
     }
     LagMessagesMax {
@@ -295,7 +295,7 @@ metrics! {
     RequestsFailed {
         name: "requests_failed", label: "requests failed", prominence: Detail,
         unit: Count, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Unobserved, premise: REQUESTED,
+        needs: Brokers, on_real_brokers: Unobserved, premise: REQUESTED,
         read: |run| failures(run.requests_failed, run),
         doc: "Failed produce requests.",
     }
@@ -374,7 +374,7 @@ metrics! {
     RecordsFailed {
         name: "records_failed", label: "records failed", prominence: Main,
         unit: Count, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Harm, premise: REQUESTED,
+        needs: Brokers, on_real_brokers: Harm, premise: REQUESTED,
         read: |run| failures(run.history.records.failed, run),
         doc: "Records for which the producer reported an error.",
     }
@@ -395,21 +395,21 @@ metrics! {
     RecordsDelayed {
         name: "records_delayed", label: "late records", prominence: Detail,
         unit: Count, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Harm, premise: APPLICATION_WAITED,
+        needs: Brokers, on_real_brokers: Harm, premise: APPLICATION_WAITED,
         read: late_records,
         doc: "Late records: they waited for longer than `linger.ms` plus `outage.threshold`, whatever their outcome.",
     }
     ProduceWaitMsMax {
         name: "produce_wait_ms_max", label: "longest wait", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: Waits, on_real_brokers: Harm, premise: APPLICATION_WAITED,
+        needs: Brokers, on_real_brokers: Harm, premise: APPLICATION_WAITED,
         read: longest_wait,
         doc: "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.",
     }
     ProduceStalledMs {
         name: "produce_stalled_ms", label: "time with an outage", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Harm, premise: WAITED,
+        needs: Brokers, on_real_brokers: Harm, premise: WAITED,
         read: |run| outages(run, |timelines| timelines.cluster.total()),
         doc: "Elapsed time in which any partition had an outage.",
     }
@@ -468,7 +468,7 @@ metrics! {
         name: "throttled_max_ms", label: "time throttled", prominence: Detail,
         unit: Milliseconds, over_seeds: Max, read_at: EndOfLoad,
         needs: Limits, on_real_brokers: Unobserved, premise: THROTTLED,
-        read: |run| nanos(run.throttled.iter().map(|usage| usage.limited_ns).max().unwrap_or(0)),
+        read: throttled,
         doc: "Longest total time for which one broker's replication throttle, as a leader or as a follower, held back replicas.",
     }
     Fetches {
@@ -483,35 +483,35 @@ metrics! {
     ProduceLatencyMeanMs {
         name: "produce_latency_mean_ms", label: "mean latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.mean_ns),
         doc: "Mean produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.",
     }
     ProduceLatencyP50Ms {
         name: "produce_latency_p50_ms", label: "median latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.p50_ns),
         doc: "Median produce latency, within 0.1 %.",
     }
     ProduceLatencyP99Ms {
         name: "produce_latency_p99_ms", label: "p99 latency", prominence: Main,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.p99_ns),
         doc: "99th percentile of produce latency, within 0.1 %.",
     }
     ProduceLatencyP999Ms {
         name: "produce_latency_p999_ms", label: "p99.9 latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Waits, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.p999_ns),
         doc: "99.9th percentile of produce latency, within 0.1 %.",
     }
     ProduceLatencyMaxMs {
         name: "produce_latency_max_ms", label: "highest latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: Waits, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.max_ns),
         doc: "Longest produce latency.",
     }
@@ -563,7 +563,7 @@ metrics! {
         name: "consumer_lag_max", label: "peak consumer lag", prominence: Detail,
         unit: Count, over_seeds: Max, read_at: EndOfLoad,
         needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
-        read: |run| signed(run.consumers.lag_max),
+        read: consumer_lag,
         doc: "Most committed records of a partition that a consumer had not processed. Unlike `records-lag-max`, it also grows without fetches.",
     }
     ConsumerCaughtUpMs {
@@ -576,14 +576,14 @@ metrics! {
     ConsumerBehindMsMax {
         name: "consumer_behind_ms_max", label: "longest time behind", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: ConsumerWaits, on_real_brokers: Unobserved, premise: CONSUMED,
+        needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: consumer_behind,
         doc: "Longest time for which a consumer was behind without a break.",
     }
     ConsumerGapMsMax {
         name: "consumer_gap_ms_max", label: "longest consumer pause", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: ConsumerWaits, on_real_brokers: Unobserved, premise: CONSUMED,
+        needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: consumer_gap,
         doc: "Longest time in which a consumer received no records of a partition although there were new ones. It can include `fetch.max.wait.ms`.",
     }
