@@ -19,6 +19,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::args::{GateArgs, OutputOptions};
+use crate::report::{correct_page, write_page};
 use crate::scenario::{ScenarioArgs, default_folder};
 use crate::{examples, interrupt, output, paths};
 
@@ -154,9 +155,9 @@ impl RunArgs {
         &self,
         mut folder: Option<Folder>,
         identity: Identity<'_>,
-        results: PlanResults,
+        mut results: PlanResults,
         details: &Details,
-        build_document: impl FnOnce(&PlanResults, &[Figure], Option<&Folder>) -> Document,
+        build_document: impl Fn(&PlanResults, &[Figure], Option<&Folder>) -> Document,
     ) -> Result<ExitCode, output::Error> {
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
@@ -170,25 +171,41 @@ impl RunArgs {
             folder.add(REPORT_FILE)?;
         }
 
-        let mut document = build_document(&results, &figures, folder.as_ref());
-        document.notes = output::input_notes();
+        let complete_document = |results: &PlanResults, folder: Option<&Folder>| {
+            let mut document = build_document(results, &figures, folder);
+            document.notes = output::input_notes();
+            if let Some(folder) = folder {
+                document.link_files(&folder.manifest.files);
+            }
+            document
+        };
+        let document = complete_document(&results, folder.as_ref());
+        let code_on_page = results.outcome().exit_code();
         if let Some(folder) = &mut folder {
-            document.link_files(&folder.manifest.files);
-            folder.write(REPORT_FILE, document.page().as_bytes())?;
             folder.write("plan.json", results.plan.to_json().as_bytes())?;
-            if results.is_complete() && !interrupt::is_caught() {
+            let is_finished = results.is_complete() && !interrupt::is_caught();
+            if is_finished {
                 // The command can have changed: a finished search names its `--seeds` in place of its `--budget`.
                 folder.manifest.command.clone_from(&results.command);
-                folder.finish(results.outcome().exit_code())?;
-            } else {
-                folder.seal()?;
             }
+            write_page(
+                folder,
+                &document.page(),
+                is_finished.then_some(code_on_page),
+            )?;
         }
 
         let data = json!({ "event_limit_reached_ns": details.cut_at() });
-        Ok(self
+        let code = self
             .output
-            .report_runs(document, results, folder.as_ref(), data))
+            .report_runs(document, &mut results, folder.as_ref(), data);
+        if code != code_on_page
+            && let Some(folder) = &mut folder
+        {
+            let page = complete_document(&results, Some(folder)).page();
+            correct_page(folder, &page, code);
+        }
+        Ok(code)
     }
 }
 

@@ -1,8 +1,10 @@
-//! Reports the checks of a command: to the terminal, as JUnit XML and to GitHub.
+//! Reports the checks of a command: on its page, to the terminal, as JUnit XML and to GitHub.
+//!
+//! The page is written first, so a later step can still change the exit code. The page is then corrected or removed.
 
 use isrlab_reports::ci::{annotations, write_junit};
 use isrlab_reports::document::{Document, Headline};
-use isrlab_runner::folder::Folder;
+use isrlab_runner::folder::{Folder, REPORT_FILE};
 use isrlab_runner::{
     Check, CheckTotal, ExitCode, Fact, Outcome, PlanResults, RunError, Strictness,
 };
@@ -29,7 +31,7 @@ impl OutputOptions {
     pub(crate) fn report_runs(
         &self,
         mut document: Document,
-        results: PlanResults,
+        results: &mut PlanResults,
         folder: Option<&Folder>,
         extra: Value,
     ) -> ExitCode {
@@ -50,21 +52,21 @@ impl OutputOptions {
             }
         }
 
-        self.report(document, results.checks)
+        self.report(document, &mut results.checks)
     }
 
-    /// Prints `document`, and reports `checks` to CI. Returns their exit code, or a worse one if that fails.
-    pub(crate) fn report(&self, mut document: Document, mut checks: Vec<CheckTotal>) -> ExitCode {
+    /// Prints `document`, and reports `checks` to CI. Each step that fails adds a check. Returns the exit code of all.
+    pub(crate) fn report(&self, mut document: Document, checks: &mut Vec<CheckTotal>) -> ExitCode {
         let verdict = document.verdict.as_ref().map(Headline::to_string);
         if let Some(path) = &self.junit
             && let Err(error) =
-                write_junit(path, &document.name, &verdict.unwrap_or_default(), &checks)
+                write_junit(path, &document.name, &verdict.unwrap_or_default(), checks)
         {
             checks.push(unwritten(&error));
-            document.add_problem("the JUnit file could not be written", Outcome::of(&checks));
+            document.add_problem("the JUnit file could not be written", Outcome::of(&*checks));
         }
 
-        let outcome = Outcome::of(&checks);
+        let outcome = Outcome::of(&*checks);
         let code = outcome.exit_code();
         let text = match self.format {
             Format::Text if self.quiet && !outcome.needs_attention() => String::new(),
@@ -84,7 +86,7 @@ impl OutputOptions {
 
         let printed = output::judged_result(&text, document.verdict.as_ref(), code);
         if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
-            annotations(&document.name, &checks)
+            annotations(&document.name, checks)
                 .lines()
                 .for_each(output::annotation);
         }
@@ -92,18 +94,53 @@ impl OutputOptions {
         // The JUnit report was written before printing failed, so it lacks that failure.
         if printed != code {
             paths::invalidate_junit();
+            checks.push(missing_output(
+                "the result could not be printed",
+                String::new(),
+            ));
         }
         ExitCode::worst([code, printed])
     }
 }
 
+/// Writes the page and seals the folder. With an exit `code`, the command is also marked as finished.
+///
+/// # Errors
+/// If a file cannot be written. The page is then removed, because its verdict lacks that failure.
+pub(crate) fn write_page(
+    folder: &mut Folder,
+    page: &str,
+    code: Option<ExitCode>,
+) -> Result<(), RunError> {
+    let written = folder
+        .write(REPORT_FILE, page.as_bytes())
+        .and_then(|()| match code {
+            Some(code) => folder.finish(code),
+            None => folder.seal(),
+        });
+    if written.is_err() {
+        let _ = std::fs::remove_file(folder.file(REPORT_FILE));
+    }
+    written
+}
+
+/// Replaces the page and the stored exit code, after [`OutputOptions::report`] has changed that `code`.
+pub(crate) fn correct_page(folder: &mut Folder, page: &str, code: ExitCode) {
+    let is_finished = folder.manifest.exit_code.is_some();
+    if let Err(error) = write_page(folder, page, is_finished.then_some(code)) {
+        output::error(&error.to_string());
+    }
+}
+
 /// Prints a write error, and returns the check that makes the command incomplete.
 pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
-    let name = "all files are written";
     let evidence = error.to_string();
     output::error(&evidence);
+    missing_output("all files are written", evidence)
+}
 
-    // A missing file has the same effect as missing runs, so it shares their id.
+fn missing_output(name: &str, evidence: String) -> CheckTotal {
+    // Missing output has the same effect as missing runs, so it shares their id.
     let check = Check {
         name: name.into(),
         ..Check::not_tested(Fact::MissingRuns, evidence)

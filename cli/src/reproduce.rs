@@ -21,6 +21,7 @@ use serde_json::json;
 use crate::args::OutputOptions;
 use crate::output::Error;
 use crate::progress::Display;
+use crate::report::{correct_page, write_page};
 use crate::scenario::{self, ScenarioArgs};
 use crate::{interrupt, output, paths};
 
@@ -166,7 +167,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         .map(|(path, hash)| format!("{hash}  {}\n", path.display()));
     folder.write("jars.sha256", lines.collect::<String>().as_bytes())?;
 
-    let (results, worst) = repeat(args, &plan, &mut folder, &mut reproduction, |path| {
+    let (mut results, worst) = repeat(args, &plan, &mut folder, &mut reproduction, |path| {
         let mut run = real::record(&kafka, &real_plan, path)?;
         write_run(&mut run, &plan, path)?;
         Ok((trigger.judge(&run), run))
@@ -197,16 +198,28 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
         .collect();
     // List the page before it is built, so that the document sees all files of the folder.
     folder.add(REPORT_FILE)?;
-    let mut document = document::reproduction(&results, &reproduction, &figures, Some(&folder));
-    document.notes = output::input_notes();
-    document.link_files(&folder.manifest.files);
-    folder.write(REPORT_FILE, document.page().as_bytes())?;
-    if results.is_complete() {
-        folder.finish(results.outcome().exit_code())?;
-    }
-    Ok(args
+    let build_document = |results: &PlanResults, folder: &Folder| {
+        let mut document = document::reproduction(results, &reproduction, &figures, Some(folder));
+        document.notes = output::input_notes();
+        document.link_files(&folder.manifest.files);
+        document
+    };
+    let document = build_document(&results, &folder);
+    let code_on_page = results.outcome().exit_code();
+    write_page(
+        &mut folder,
+        &document.page(),
+        results.is_complete().then_some(code_on_page),
+    )?;
+
+    let code = args
         .output
-        .report_runs(document, results, Some(&folder), json!(reproduction)))
+        .report_runs(document, &mut results, Some(&folder), json!(reproduction));
+    if code != code_on_page {
+        let page = build_document(&results, &folder).page();
+        correct_page(&mut folder, &page, code);
+    }
+    Ok(code)
 }
 
 /// Returns a callback that prints each new phase of a run, and the elapsed time of the scenario.

@@ -107,6 +107,8 @@ pub struct Scenario {
     cached_cluster: Option<Arc<(Profile, ClusterSpec)>>,
     /// The profiles in the file's `compare` key, before any overrides.
     written_compare: Vec<Profile>,
+    /// The profiles that the file runs without any option: those of `compare`, and those of its own rules.
+    own_profiles: Vec<Profile>,
 }
 
 /// Everything that is needed to load a scenario again with other layers.
@@ -356,6 +358,13 @@ impl Scenario {
         self.input.selection.among(self.profiles())
     }
 
+    /// Whether the scenario's file runs this profile. Otherwise an option such as `--profile` or `--rule` has added it.
+    pub fn is_own_profile(&self, profile: &Profile) -> bool {
+        self.own_profiles
+            .iter()
+            .any(|own| own.name() == profile.name())
+    }
+
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.
     ///
     /// # Errors
@@ -548,6 +557,7 @@ impl Scenario {
         };
         Ok(Scenario {
             written_compare: self.written_compare.clone(),
+            own_profiles: self.own_profiles.clone(),
             ..input.load(origin)?
         })
     }
@@ -976,6 +986,7 @@ impl ScenarioInput {
             hidden,
             unused_arrivals,
             written_compare: blueprint.listed.clone(),
+            own_profiles: blueprint.compare.clone(),
             blueprint: Arc::new(blueprint),
         })
     }

@@ -31,7 +31,7 @@ use itertools::Itertools;
 use serde_json::json;
 
 use crate::progress::Display;
-use crate::report::unwritten;
+use crate::report::{correct_page, unwritten, write_page};
 use crate::{interrupt, output};
 
 /// After this many seconds of searching, a debug build suggests a release build.
@@ -94,7 +94,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
             common.output.overwrite.in_folder(Some(folder)),
         )
     };
-    let folder = common.out.as_deref().map(claim).transpose()?;
+    let mut folder = common.out.as_deref().map(claim).transpose()?;
 
     let mut checks = Vec::new();
     let results = match search(args, &request) {
@@ -129,7 +129,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     if let Err(error) = &saved {
         checks.push(unwritten(error));
     }
-    let folder_result = match folder {
+    let folder_result = match &mut folder {
         Some(folder) => write_folder(folder, &results, &checks, &view),
         None => Ok(None),
     };
@@ -137,23 +137,33 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         checks.push(unwritten(error));
     }
 
-    let written_folder = common.out.as_ref().filter(|_| folder_result.is_ok());
+    let written_folder = folder.filter(|_| folder_result.is_ok());
     let scenario = saved.ok().flatten().or(folder_result.ok().flatten());
     view.play_command = scenario.as_deref().map(play_command);
     view.offers_save = common.save.is_none() && shows_savable_counterexample(common, &results);
 
     let mut document = document(&results, &checks, &view);
     document.notes = output::input_notes();
-    document.report =
-        written_folder.map(|folder| isrlab_runner::folder::with_slashes(&folder.join(REPORT_FILE)));
+    document.report = written_folder
+        .as_ref()
+        .map(|folder| folder.file(REPORT_FILE));
     document.data["strict"] = json!(request.strict);
     document.data["unjudged"] = json!(results.unjudged());
-    Ok(common.output.report(document, checks))
+
+    let code_on_page = Outcome::of(&checks).exit_code();
+    let code = common.output.report(document, &mut checks);
+    if code != code_on_page
+        && let Some(mut folder) = written_folder
+    {
+        let page = build_page(&folder, &results, &checks, &view);
+        correct_page(&mut folder, &page, code);
+    }
+    Ok(code)
 }
 
 /// Writes the files of `--out`. Returns the path of the most important scenario among them.
 fn write_folder(
-    mut folder: Folder,
+    folder: &mut Folder,
     results: &ModelCheckResults,
     checks: &[CheckTotal],
     view: &CheckView,
@@ -164,14 +174,23 @@ fn write_folder(
         folder.write(name, content)?;
     }
 
-    let mut document = document(results, checks, view);
-    document.notes = output::input_notes();
-    let page = page(document, &folder);
-    folder.write(REPORT_FILE, page.as_bytes())?;
-    folder.finish(Outcome::of(checks).exit_code())?;
+    let page = build_page(folder, results, checks, view);
+    write_page(folder, &page, Some(Outcome::of(checks).exit_code()))?;
 
     let scenario = files.iter().find(|(name, _)| name.ends_with(".toml"));
     Ok(scenario.map(|(name, _)| folder.file(name)))
+}
+
+/// Renders the page for a folder that already has the other files.
+fn build_page(
+    folder: &Folder,
+    results: &ModelCheckResults,
+    checks: &[CheckTotal],
+    view: &CheckView,
+) -> String {
+    let mut document = document(results, checks, view);
+    document.notes = output::input_notes();
+    page(document, folder)
 }
 
 /// Whether `--property` shows a counterexample that `--save` could write.

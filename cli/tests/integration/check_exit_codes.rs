@@ -25,6 +25,19 @@ fn guarantees(line: &str, code: i32) -> String {
 }
 
 #[test]
+fn the_legend_says_which_violations_do_not_fail() {
+    let lab = Lab::new();
+    let known = "each ✗ is known";
+    run_in(&lab, "check mirror-lag").code(0).out_has(known);
+    run_in(&lab, "check mirror-lag --profile flushed")
+        .code(1)
+        .out_lacks(known);
+    run_in(&lab, "check timestamps")
+        .code(0)
+        .out_has("A probe's ✗ does not fail the check.");
+}
+
+#[test]
 fn any_selection_fails_on_a_known_violation() {
     for line in [
         "isr --followers 1 --lag 2 --start established --behaviour diligent",

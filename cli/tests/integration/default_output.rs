@@ -150,7 +150,7 @@ pub(crate) fn assert_starts_with_summary(output: &str) {
     let paragraphs: Vec<&str> = output.split("\n\n").collect();
     assert!(paragraphs[1].lines().count() <= 3, "{output}");
     assert!(paragraphs[2].contains('─'), "{output}");
-    assert!(output.lines().count() <= 37, "{output}");
+    assert!(output.lines().count() <= 38, "{output}");
 }
 
 /// The tests of the findings run the other models without a selection.

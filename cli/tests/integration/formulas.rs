@@ -306,6 +306,19 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
 }
 
 #[test]
+fn a_search_that_excuses_a_wrong_lag_tests_no_part() {
+    // Only a deletion moves the log start offset, and a lag need not be exact after a deletion.
+    let part = "min(log_start_offset, 1)";
+    let line = format!(
+        "isrlab check share-lag --rule '{SHARE} + {part} - {part}' --condition deletion --records 2 --strict"
+    );
+    Lab::new()
+        .run_line(&line)
+        .code(3)
+        .out_has(&format!("Never tested: \"{part}\""));
+}
+
+#[test]
 fn a_part_is_untested_only_if_other_inputs_would_change_it() {
     for (text, code) in [
         ("max(LAG, 0)", 0),

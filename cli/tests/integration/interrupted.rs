@@ -160,6 +160,47 @@ fn a_result_that_cannot_be_printed_is_told_of() {
         .err_has("error: failed to print the result: ");
 }
 
+/// The commands that write `out/report.html`, and pass.
+const PASSING_COMMANDS: [&str; 4] = [
+    "replay small.toml --out out",
+    "sweep small.toml --seeds 1 --out out",
+    "fuzz small.toml --seeds 1 --set fixed=all --out out",
+    "check mirror-lag --profile corrected-14112 --condition no-fault --out out",
+];
+
+#[track_caller]
+fn assert_page_is_incomplete(lab: &Lab) {
+    let page = lab.read("out/report.html");
+    assert!(page.contains("Incomplete") && !page.contains("Passed"));
+    assert_eq!(lab.json("out/manifest.json")["exit_code"], 3);
+}
+
+#[test]
+fn the_page_does_not_pass_if_the_junit_file_cannot_be_written() {
+    for command in PASSING_COMMANDS {
+        let lab = Lab::new();
+        lab.write("small.toml", SMALL);
+        let junit = crate::common::impossible_path();
+        lab.run_line(&format!("isrlab {command} --junit {junit}"))
+            .code(3);
+        assert_page_is_incomplete(&lab);
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_page_does_not_pass_if_the_result_cannot_be_printed() {
+    for command in PASSING_COMMANDS {
+        let lab = Lab::new();
+        lab.write("small.toml", SMALL);
+        let full = std::fs::File::create("/dev/full").unwrap();
+        let words: Vec<_> = command.split(' ').collect();
+        let output = lab.command(&words).stdout(full).output().unwrap();
+        Got::of(command.to_owned(), output).code(3);
+        assert_page_is_incomplete(&lab);
+    }
+}
+
 #[test]
 fn a_folder_below_what_is_no_folder_is_an_io_failure() {
     let lab = Lab::new();

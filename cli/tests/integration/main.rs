@@ -63,6 +63,7 @@ mod reproduce;
 mod require_and_allow;
 mod results;
 mod rule_trial;
+mod rule_verdicts;
 mod rules;
 mod same_bytes;
 mod scope;

@@ -79,7 +79,7 @@ fn follow_findings_on_isr(runner: &mut PageRunner) {
         "isrlab replay kafka-19996 --verbose",
         &["at least 152.02 s"],
     );
-    assert_fits_screen(&runner.outputs["isrlab check isr"], 37);
+    assert_fits_screen(&runner.outputs["isrlab check isr"], 38);
     let xml = runner.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
 }

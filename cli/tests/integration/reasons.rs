@@ -166,7 +166,7 @@ fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
 }
 
 #[test]
-fn a_rule_is_not_blamed_if_its_base_fails_too() {
+fn a_rule_is_the_cause_of_its_removals_even_if_its_base_fails_too() {
     let lab = lab();
     lab.write(
         "eager.toml",
@@ -178,7 +178,6 @@ fn a_rule_is_not_blamed_if_its_base_fails_too() {
         .code(1)
         .out_has("tried removing the rule eager and")
         .out_has("but the check did not hold in every repetition")
-        .out_has("suspect the rule eager first")
-        .out_lacks("new bug")
-        .out_lacks("The cause is the rule");
+        .out_has("The cause is the rule eager.")
+        .out_lacks("new bug");
 }

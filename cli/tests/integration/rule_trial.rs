@@ -33,6 +33,10 @@ fn each_harmful_rule_fails_in_its_situation() {
             "✗ commits resume while another topic uses up the throttle",
         ),
         ("old-base.toml", "✗ a healthy follower stays in the ISR"),
+        (
+            "slow-spare.toml",
+            "✗ writes continue while a follower stays slow",
+        ),
         ("gives-up.toml", "(high-watermark-within-isr)"),
     ] {
         lab.run_line(&format!("{TRIAL} --rule {rule} --seeds 1 --verbose"))
@@ -45,7 +49,7 @@ fn each_harmful_rule_fails_in_its_situation() {
 fn the_expectations_apply_with_another_profile_and_with_parameters() {
     let lab = lab();
     let line = format!("{TRIAL} --rule probation.toml --profile kafka-3.9 --seeds 1");
-    lab.run_line(&line).code(0).out_has("10 expectations held");
+    lab.run_line(&line).code(0).out_has("11 expectations held");
 
     lab.run_line(&format!("{line} --set rule.periods=20"))
         .code(1)
@@ -152,11 +156,11 @@ fn a_base_cannot_replace_a_profile_that_is_only_a_rule() {
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
-fn kafka_passes_the_trial_with_200_seeds() {
+fn kafka_and_hold_needed_pass_the_trial_with_200_seeds() {
     lab()
-        .run_line(&format!("{TRIAL} --seeds 200"))
+        .run_line(&format!("{TRIAL} --rule hold-needed --seeds 200"))
         .code(0)
-        .out_has("10 expectations held");
+        .out_has("11 expectations held");
 }
 
 #[test]

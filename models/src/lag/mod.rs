@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use isrlab_checker::Describe;
 use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::properties::Property;
 pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
 pub(crate) use search::search_all;
 pub(crate) use selection::{SET, condition_parameter, rule_parameter};
@@ -58,6 +59,8 @@ pub(crate) trait LagModel: Describe {
     const PROVISO: &str;
     /// Defines the names in the recommended formula.
     const INPUTS: &str;
+    /// The guarantees that together say that the lag equals the backlog.
+    const EXACTNESS: &[Property];
     /// The kinds of fault that `--condition` accepts.
     const FAULTS: &[LagFault<Self::Constants>];
 
@@ -77,6 +80,6 @@ pub(crate) trait LagModel: Describe {
         constants: Self::Constants,
     ) -> Self;
 
-    /// Returns the inputs of the user's formula, if it computes a lag in the `state` that `action` has led to.
+    /// Returns the inputs of the user's formula, if [`Self::EXACTNESS`] judges a lag in the `state` after `action`.
     fn inputs_after(&self, action: &Self::Action, state: &Self::State) -> Option<LagInputs>;
 }

@@ -3,7 +3,7 @@
 use isrlab_checker::Report;
 use itertools::Itertools;
 
-use super::selection::Selection;
+use super::selection::{Case, Selection};
 use super::{LagModel, coverage};
 use crate::check::summary::sentences;
 use crate::check::{SearchResults, SearchRunner, table};
@@ -37,8 +37,14 @@ fn add_untested_parts<M: LagModel>(
 ) {
     let budget = search.remaining_budget();
     for formula in &selection.formulas {
-        let models = selection.cases.iter().map(|case| case.model_of(formula));
-        match coverage::untested(formula, &models.collect_vec(), &budget) {
+        // If a search has excused a wrong lag, that excuse would also hide a wrong part.
+        let cases = selection
+            .cases
+            .iter()
+            .filter(|case| !excuses_wrong_lag(results, &formula.name, case));
+        let models = cases.map(|case| case.model_of(formula)).collect_vec();
+
+        match coverage::untested(formula, &models, &budget) {
             Ok(parts) => results.untested.extend(parts),
             Err(reason) => {
                 // The check is incomplete, as if the limit had stopped this formula's search.
@@ -51,4 +57,18 @@ fn add_untested_parts<M: LagModel>(
             }
         }
     }
+}
+
+/// Whether `formula` has an excused violation of [`LagModel::EXACTNESS`] in the search of `case`.
+fn excuses_wrong_lag<M: LagModel>(results: &SearchResults, formula: &str, case: &Case<M>) -> bool {
+    results
+        .matrix
+        .iter()
+        .filter(|cell| cell.profile == formula && cell.condition.as_ref() == Some(&case.name))
+        .filter(|cell| cell.excuse.is_some())
+        .any(|cell| {
+            M::EXACTNESS
+                .iter()
+                .any(|property| property.name() == cell.property)
+        })
 }

@@ -146,7 +146,7 @@ impl<M: LagModel> Selection<M> {
 /// A condition within the selected bound: one column of the results.
 pub(super) struct Case<M: LagModel> {
     /// The value of `--condition` that selects this case.
-    name: String,
+    pub name: String,
     /// The case's phrase in the summary, such as "after a restart".
     when: String,
     constants: M::Constants,

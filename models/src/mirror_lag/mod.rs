@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_protocol::mirror::MirrorFormula;
+use isrlab_protocol::properties::Property;
 
 use crate::check::{ModelFamily, Models};
 use crate::error::CheckError;
@@ -76,6 +77,7 @@ impl LagModel for MirrorLag {
         The topic was then recreated.";
     const INPUTS: &str = "end_offset is the offset after the source's last record. \
         lro (last replicated offset) is the offset of the last copied record.";
+    const EXACTNESS: &[Property] = &[Property::NeverUnderstated, Property::NeverOverstated];
     const FAULTS: &[LagFault<MirrorConstants>] = &[
         LagFault {
             name: "restart",

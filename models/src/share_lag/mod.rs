@@ -11,6 +11,7 @@
 use std::sync::Arc;
 
 use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::properties::Property;
 
 use crate::check::{ModelFamily, Models};
 use crate::error::CheckError;
@@ -106,6 +107,7 @@ impl LagModel for ShareLag {
     const INPUTS: &str = "end_offset is the offset after the last record. \
         All records below start_offset are finished, \
         and delivery_complete_count counts the finished ones from there on.";
+    const EXACTNESS: &[Property] = &[Property::Exact];
     const FAULTS: &[LagFault<ShareConstants>] = &[
         LagFault {
             name: FAIL_OVER,
@@ -186,7 +188,7 @@ impl LagModel for ShareLag {
     }
 
     fn inputs_after(&self, _: &ShareAction, state: &Self::State) -> Option<LagInputs> {
-        // Inputs count only if the formula gives a lag for them.
-        self.report(state).and(self.inputs(state))
+        self.inputs(state)
+            .filter(|_| model::properties::has_current_inputs(self, state))
     }
 }

@@ -395,7 +395,7 @@ fn overview(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
         let table = PropertyTable::new(results, sentences);
         [
             Block::Rendered(table.text(), table.render()),
-            Block::note(table.legend()),
+            Block::note(table.legend(results)),
         ]
     };
 

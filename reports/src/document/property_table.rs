@@ -78,6 +78,7 @@ impl Layout {
 /// One property with its results.
 struct Row {
     name: String,
+    kind: PropertyKind,
     sentence: String,
     /// Each line has an entry for each title.
     lines: Vec<Vec<Entry>>,
@@ -153,6 +154,11 @@ impl Entry {
 }
 
 impl Row {
+    fn has_failed_mark(&self) -> bool {
+        let mut entries = self.lines.iter().flatten();
+        entries.any(|entry| entry.mark == Some(Mark::Failed))
+    }
+
     /// Wraps the property's name and sentence.
     fn sentence_lines(&self, width: usize) -> Vec<String> {
         let options = Options::new(width).subsequent_indent(GAP);
@@ -246,6 +252,7 @@ impl Dimensions<'_> {
         };
         Row {
             name: sentence.property.to_owned(),
+            kind: sentence.kind,
             sentence: sentence.sentence.clone(),
             lines,
         }
@@ -326,8 +333,8 @@ impl PropertyTable {
         }
     }
 
-    /// Explains the marks that the table has.
-    pub(crate) fn legend(&self) -> String {
+    /// Explains the marks that the table has, and says which `✗` do not fail the check.
+    pub(crate) fn legend(&self, check: &ModelCheckResults) -> String {
         let rows = self.groups.iter().flat_map(|(_, rows)| rows);
         let results = rows
             .flat_map(|row| &row.lines)
@@ -353,7 +360,27 @@ impl PropertyTable {
             .any(|entry| entry.text.starts_with(|c: char| c.is_ascii_digit()));
         marks
             .chain(has_value.then(|| "Values are worst cases.".to_owned()))
+            .chain(self.harmless_failures(check))
             .join(" ")
+    }
+
+    /// Returns a sentence for each kind of `✗` in the table that does not fail the check.
+    fn harmless_failures(&self, check: &ModelCheckResults) -> Vec<String> {
+        let rows = self.groups.iter().flat_map(|(_, rows)| rows);
+        let (probes, guarantees): (Vec<_>, Vec<_>) = rows
+            .filter(|row| row.has_failed_mark())
+            .partition(|row| row.kind == PropertyKind::Probe);
+        let has_failure = check.matrix.iter().any(|cell| check.is_failure(cell));
+
+        let mut sentences = Vec::new();
+        if check.survey && !has_failure && !guarantees.is_empty() {
+            sentences
+                .push("In this survey, each ✗ is known and does not fail the check.".to_owned());
+        }
+        if !probes.is_empty() {
+            sentences.push("A probe's ✗ does not fail the check.".to_owned());
+        }
+        sentences
     }
 
     /// Renders the table for a terminal.

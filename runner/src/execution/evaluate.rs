@@ -4,6 +4,7 @@
 //! They also list each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
 
 use isrlab_protocol::formula::LagInput;
+use isrlab_protocol::membership::IsrRule;
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::Safeguard;
 use isrlab_scenarios::{Expectation, ExpectationObserver};
@@ -174,6 +175,9 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     for check in &mut checks {
         if check.cause == Some(Cause::Unknown) {
             check.suspected_rule = rule.map(|rule| rule.name().into());
+            let is_removal =
+                check.is(Property::StaysInIsr) || check.is(Property::NewLeaderKeepsIsr);
+            check.is_decided_by_rule = is_removal && rule.is_some_and(IsrRule::decides_removals);
         }
     }
     checks

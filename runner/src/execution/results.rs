@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation};
+use isrlab_protocol::Profile;
+use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation, RULE_TRIAL};
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::Prominence;
 use serde::{Serialize, Serializer};
@@ -244,6 +245,7 @@ impl PlanResults {
         results.use_seeds_of_failures();
 
         let mut checks = results.untested(results.unchecked(), no_run_uses);
+        checks.extend(untested_profiles(plan));
         if let Some((profile, violation)) = results.model_violation() {
             checks.push(Check {
                 name: format!(
@@ -586,6 +588,44 @@ impl PlanResults {
         }
         Ok(())
     }
+}
+
+/// Returns a check for each profile that the command has added, and to which none of the scenario's expectations applies.
+fn untested_profiles(plan: &Plan) -> Vec<Check> {
+    let scenario = &plan.scenario;
+    let expectations = scenario.expectations();
+    if expectations.is_empty() {
+        return Vec::new();
+    }
+
+    let are_dropped = scenario.drops_expectations(&plan.axes);
+    let is_judged = |profile: &Profile| {
+        !are_dropped
+            && expectations
+                .iter()
+                .any(|expectation| expectation.is_under(profile))
+    };
+    let is_any_judged = plan.profiles.iter().any(is_judged);
+
+    let mut checks = Vec::new();
+    for profile in &plan.profiles {
+        if is_judged(profile) || scenario.is_own_profile(profile) {
+            continue;
+        }
+
+        let id = CheckId::Profile(profile.name().to_owned());
+        let mut check = Check::not_tested(id, "none of the scenario's expectations applies to it");
+        if profile.custom_rule().is_some() {
+            check.advice = format!(
+                "isrlab sweep {RULE_TRIAL} --rule FILE --strict, which has expectations for any rule"
+            );
+        } else if !is_any_judged {
+            // The checks of the untested expectations already say that.
+            continue;
+        }
+        checks.push(check);
+    }
+    checks
 }
 
 /// Removes the pass of a built-in property that another run of the cell violated.

@@ -140,6 +140,9 @@ pub struct Check {
     /// The name of the run's custom ISR rule, if it has one and the cause is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspected_rule: Option<Box<str>>,
+    /// Whether the violation is a decision of that rule, so that no repetition is needed to confirm the rule as its cause.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_decided_by_rule: bool,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
     pub evidence: String,
     /// For a tested expectation: the distances from its limits, the smallest first.
@@ -251,6 +254,7 @@ impl Check {
             policy: None,
             cause: None,
             suspected_rule: None,
+            is_decided_by_rule: false,
             evidence: evidence.into(),
             margins: Vec::new(),
             measurement: None,
@@ -406,21 +410,27 @@ impl Check {
             .flat_map(|explanation| explanation.confirmed())
     }
 
-    /// Returns the cause for display: its name. In place of `unknown`, it is `the rule hybrid` if the check holds without
-    /// that rule.
+    /// Returns the cause for display: its name. In place of `unknown`, it is `the rule hybrid` if that rule made the
+    /// wrong decision, or if the check holds without that rule.
     pub fn cause_label(&self) -> Option<String> {
         let cause = self.cause?;
-        let rule = self.confirmed_changes().find_map(|change| match change {
-            RunDifference::WithoutRule(name) if cause == Cause::Unknown => Some(name),
+        let deciding_rule = self
+            .suspected_rule
+            .as_deref()
+            .filter(|_| self.is_decided_by_rule);
+        let confirmed_rule = self.confirmed_changes().find_map(|change| match change {
+            RunDifference::WithoutRule(name) if cause == Cause::Unknown => Some(name.as_str()),
             _ => None,
         });
+        let rule = deciding_rule.or(confirmed_rule);
         Some(rule.map_or(cause.name().to_owned(), |name| format!("the rule {name}")))
     }
 
     /// Returns the explanation of the cause in complete sentences; it may be empty.
     pub fn explanation(&self) -> String {
         // A guarantee must hold with any settings, so only a rule or a fix settles an unknown cause.
-        let is_settled = self.confirmed_changes().any(|change| !change.is_setting());
+        let is_settled =
+            self.is_decided_by_rule || self.confirmed_changes().any(|change| !change.is_setting());
         let explanation = self.explanation.as_deref();
         let suspects = explanation.map_or(&[][..], |explanation| &explanation.unconfirmed_bugs);
         let rule = self.suspected_rule.as_deref();

@@ -81,6 +81,8 @@ pub enum CheckId {
     Invariant(String),
     /// An `[[expect]]` table, by its index from 0. A search uses the index in the user's scenario.
     Expectation(usize),
+    /// A profile that the command has added, and to which no expectation applies, by its name.
+    Profile(String),
     /// A lag formula of the user, by its name.
     Formula(String),
     /// A `[[fault]]` table, by its unique name.
@@ -125,6 +127,7 @@ impl CheckId {
             ),
             Self::Invariant(name) => (Invariant, name.clone()),
             Self::Expectation(index) => (Expectation, format!("expect.{}", index + 1)),
+            Self::Profile(name) => (Premise, format!("the profile {name} was not tested")),
             Self::Formula(name) => (
                 Expectation,
                 format!("the formula {name} keeps its guarantees"),

@@ -26,6 +26,7 @@ use crate::document::Location;
 use crate::expression::words;
 use crate::expression::{Comparison, Names, parse, parse_with_comparisons};
 use crate::file::{self, PROFILE_NAMES, Parameter, ProfileName};
+use crate::library::rule_library;
 use crate::suggest::{did_you_mean, excerpt};
 
 /// A checked rule file or `[[rule]]` table. Times are in milliseconds.
@@ -359,6 +360,9 @@ pub enum ProfileError {
     /// The name, or its part before `+`, is not a built-in profile.
     #[error(transparent)]
     NoSuchProfile(#[from] isrlab_protocol::profile::UnknownProfile),
+    /// The name is that of a built-in rule, which only `--rule` loads.
+    #[error("{0} is an ISR rule, not a profile; use --rule {0} instead")]
+    BuiltInRule(String),
     /// No rule has this name, which is the part after `+`.
     #[error("the scenario has no rule \"{}\"; --rule FILE or a [[rule]] table adds one", excerpt(.0))]
     NoSuchRule(String),
@@ -386,7 +390,13 @@ pub(crate) fn profile(name: &str, rules: &[OwnRule]) -> Result<Profile, ProfileE
 
     // `excerpt` shortens a long name, which the error would quote.
     let Some((base, rule)) = name.split_once('+') else {
-        return Ok(excerpt(name).parse()?);
+        return excerpt(name).parse().map_err(|unknown| {
+            if rule_library().iter().any(|entry| entry.name == name) {
+                ProfileError::BuiltInRule(name.to_owned())
+            } else {
+                ProfileError::NoSuchProfile(unknown)
+            }
+        });
     };
     let own = find(rule).ok_or_else(|| ProfileError::NoSuchRule(rule.to_owned()))?;
     own.on_named(&excerpt(base).parse()?)
@@ -407,8 +417,9 @@ pub(super) fn profiles(
                 excerpt(name)
             );
 
-            // A similar version number is another release, and not a correction.
-            let similar = if name.starts_with("kafka-") {
+            // A similar version number is another release, and not a correction. A rule's name is no typo either.
+            let is_rule = matches!(error, ProfileError::BuiltInRule(_));
+            let similar = if is_rule || name.starts_with("kafka-") {
                 None
             } else {
                 did_you_mean(name, known)

@@ -27,6 +27,7 @@ use crate::engine::SimTime;
 use crate::event::{Cause, Evaluation};
 use crate::suspects::Clue;
 use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::membership::IsrRule;
 use isrlab_protocol::node::{NodeEvent, REPLICAS_MAX, Replica, clock_ms};
 use isrlab_protocol::properties::{ObservedFollower, Property, Subject};
 use isrlab_protocol::{FollowerState, Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
@@ -356,7 +357,7 @@ impl Monitor {
             self.check_g1(partition, slot, leader.high_watermark(), out);
         }
 
-        // A guarantee applies only to the Kafka versions that promise it. `subject` describes this run's version.
+        // Only some Kafka versions promise `new-leader-keeps-isr`. `subject` describes this run's version.
         let subject = Subject::of(&out.config.profile);
         let now = clock_ms(out.now);
         let lag_time = out.config.leader.lag.time_max;
@@ -366,9 +367,7 @@ impl Monitor {
             // Both values record this follower's fetches, and neither depends on the leader's rule.
             let follower = &membership.followers[slot];
             let observed = &replica.observed()[slot];
-            if Property::StaysInIsr.applies(&subject)
-                && follower.keeps_up_with_established_leader(observed, now, lag_time)
-            {
+            if follower.keeps_up_with_established_leader(observed, now, lag_time) {
                 must_stay.stays_in_isr.insert(slot);
             }
             if Property::NewLeaderKeepsIsr.applies(&subject)
@@ -395,11 +394,26 @@ impl Monitor {
         // that `stays-in-isr` held would claim too much. So judge only the removed members during that time.
         let is_first_lag_time =
             clock_ms(out.now) - membership.leading_since <= out.config.leader.lag.time_max;
-        let judged = if is_first_lag_time {
-            must_stay.stays_in_isr.without(staying)
+        let removed = must_stay.stays_in_isr.without(staying);
+        let mut judged = if is_first_lag_time {
+            removed
         } else {
             must_stay.stays_in_isr
         };
+
+        // The oldest rule removes such followers on purpose. That is no violation, but the user should learn of it.
+        if !Property::StaysInIsr.applies(&Subject::of(&out.config.profile)) {
+            judged = ReplicaSet::default();
+            if !removed.is_empty() {
+                let reason = "not promised by a version that has replica.lag.max.messages";
+                self.record(
+                    partition,
+                    Property::StaysInIsr,
+                    Evaluation::NotPromised(reason),
+                    out,
+                );
+            }
+        }
 
         // A guarantee held for each member that stayed. A violation names its cause, such as KAFKA-4485.
         for (property, members) in [
@@ -419,13 +433,17 @@ impl Monitor {
 
     /// Returns why a leader has removed a follower that keeps up.
     fn cause_of_removal(&self, replica: &Replica, slot: ReplicaSlot, out: &Reporter<'_>) -> Cause {
-        let settings = &out.config.leader;
+        // A bug of Kafka's rule cannot explain a decision that the user's rule has replaced.
+        let custom_rule = out.config.profile.custom_rule();
+        if custom_rule.is_some_and(IsrRule::decides_removals) {
+            return Cause::Unknown;
+        }
 
         // The old rule removes a follower if none of its fetches has started at the log end within the lag time.
         let last_idle_fetch =
             self.partitions[replica.partition()].membership.followers[slot].last_idle_fetch;
         let caught_up = last_idle_fetch.max(replica.state().follower(slot).last_caught_up);
-        let is_late = clock_ms(out.now) - caught_up > settings.lag.time_max;
+        let is_late = clock_ms(out.now) - caught_up > out.config.leader.lag.time_max;
         match out.suspect(Clue::RemovedFollowerThatKeptUp) {
             Some(defect) if is_late => Cause::Defect(defect),
             _ => Cause::Unknown,

@@ -161,7 +161,7 @@ pub(crate) fn of(model: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<
 }
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
-fn has_current_inputs(model: &ShareLag, state: &ShareLagState) -> bool {
+pub(crate) fn has_current_inputs(model: &ShareLag, state: &ShareLagState) -> bool {
     let reading_is_current = match model.profile {
         ShareProfile::EndFirst => state
             .first_reading

@@ -286,30 +286,7 @@ pub(super) fn caveats(results: &PlanResults) -> Vec<String> {
         sentences.push(format!("Note: {}.", total.check.evidence));
     }
 
-    let mut unpromised = Vec::new();
-    for group in untested_groups(results) {
-        let false_ones = group.totals.iter().filter(|total| total.check.was_false);
-        let reasons = listed(false_ones.map(|total| &total.check.evidence).unique());
-        if let CheckId::Property(property) = group.check().id
-            && !reasons.is_empty()
-        {
-            unpromised.push((reasons, property));
-        }
-    }
-    for (reasons, properties) in grouped(unpromised) {
-        let violations = properties
-            .iter()
-            .map(|property| capitalized(property.violation()))
-            .join(". ");
-        let names = listed(properties.iter().map(|property| property.name()));
-        let subject = match properties.len() {
-            1 => format!("the property {names} is"),
-            _ => format!("the properties {names} are"),
-        };
-        sentences.push(format!(
-            "{violations}. That is no violation: {subject} {reasons}."
-        ));
-    }
+    sentences.extend(unpromised(results));
 
     if let Some(total) = results.about(Fact::LagUnknown).next() {
         let seed = total.seed.filter(|_| results.runs_finished > 1);
@@ -322,6 +299,66 @@ pub(super) fn caveats(results: &PlanResults) -> Vec<String> {
 
     sentences.extend(untested_by_rules(results));
     sentences.extend(results.plan.scenario.settings_caveat(&results.plan.axes));
+    sentences
+}
+
+/// Describes the guarantees that were false under a profile that does not promise them in that situation.
+fn unpromised(results: &PlanResults) -> Vec<String> {
+    let false_groups = groups(results, |total| {
+        total.check.was_false
+            && total.check.kind == CheckKind::Guarantee
+            && total.outcome == Outcome::NotApplicable
+    });
+
+    let mut properties_by_situation = Vec::new();
+    for group in false_groups {
+        let CheckId::Property(property) = group.check().id else {
+            continue;
+        };
+
+        // If some run of a profile has tested the guarantee, that result stands for the profile.
+        let is_tested_under = |profile: &String| {
+            let mut totals = results.about(property);
+            totals.any(|total| total.profile == *profile && total.check.status != Status::NotTested)
+        };
+        let profiles = group.totals.iter().map(|total| &total.profile).unique();
+        let profiles = profiles
+            .filter(|profile| !is_tested_under(profile))
+            .collect_vec();
+        if profiles.is_empty() {
+            continue;
+        }
+
+        let under = if profiles.len() == results.plan.profiles.len() {
+            String::new()
+        } else {
+            format!(" under {}", listed(profiles))
+        };
+        let reasons = listed(
+            group
+                .totals
+                .iter()
+                .map(|total| &total.check.evidence)
+                .unique(),
+        );
+        properties_by_situation.push(((under, reasons), property));
+    }
+
+    let mut sentences = Vec::new();
+    for ((under, reasons), properties) in grouped(properties_by_situation) {
+        let violations = properties
+            .iter()
+            .map(|property| capitalized(property.violation()))
+            .join(". ");
+        let names = listed(properties.iter().map(|property| property.name()));
+        let subject = match properties.len() {
+            1 => format!("the property {names} is"),
+            _ => format!("the properties {names} are"),
+        };
+        sentences.push(format!(
+            "{violations}. That is no violation{under}: {subject} {reasons}."
+        ));
+    }
     sentences
 }
 

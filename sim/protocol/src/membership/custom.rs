@@ -117,6 +117,12 @@ pub trait IsrRule: Any + Debug + Send + Sync + RefUnwindSafe {
         TimeMs::ZERO
     }
 
+    /// Whether the rule replaces [`Self::caught_up`], [`Self::leaves`] or [`Self::check_period`]. A wrong removal is
+    /// then never blamed on a bug of the built-in rule.
+    fn decides_removals(&self) -> bool {
+        true
+    }
+
     /// Whether [`Self::caught_up`] reads no time, and neither the timer nor the state ever changes. Fetches can then
     /// skip idle partitions (KIP-227), which is faster.
     fn fetch_ignores_time(&self) -> bool {

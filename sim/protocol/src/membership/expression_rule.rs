@@ -250,6 +250,13 @@ impl<T: ClauseRule> IsrRule for T {
             .fold(TimeMs::ZERO, TimeMs::max)
     }
 
+    fn decides_removals(&self) -> bool {
+        use Clause::*;
+        [CaughtUpNow, CaughtUpAtPreviousFetch, Leaves, CheckPeriod]
+            .into_iter()
+            .any(|clause| self.rule().clause(clause).is_some())
+    }
+
     fn fetch_ignores_time(&self) -> bool {
         self.rule().fetch_ignores_time
     }
