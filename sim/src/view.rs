@@ -114,7 +114,7 @@ impl<'a> View<'a> {
         time: SimTime,
     ) -> bool {
         let (leader, _) = self.latest_leader(partition);
-        self.follower(leader, slot).last_fetch_time >= clock_ms(time)
+        self.replica_on(leader).observed()[slot].fetched_at >= clock_ms(time)
     }
 
     /// Whether a replica acts as the leader, and its broker handles requests.

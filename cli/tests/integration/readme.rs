@@ -218,13 +218,15 @@ fn the_examples_of_the_reference_to_models_work() {
 
 /// Retention deletes the records that the worker has not processed, and that lowers the lag too.
 #[test]
-fn a_limit_on_the_lag_alone_passes_a_group_that_does_not_keep_up() {
+fn a_limit_on_the_lag_alone_does_not_fail_a_group_that_does_not_keep_up() {
     let lab = Lab::new();
     lab.write("queue.toml", include_str!("../formulas/slow-worker.toml"));
     let replay = "isrlab replay queue.toml --strict --no-files";
     lab.run_line(replay).code(1);
     let lag_only = "--set open.ended=true --allow 'no record is skipped'";
-    lab.run_line(&format!("{replay} {lag_only}")).code(0);
+    lab.run_line(&format!("{replay} {lag_only}"))
+        .code(3)
+        .out_has("reported_lag_max >= ");
 }
 
 #[test]

@@ -163,6 +163,55 @@ fn no_fault_acts_on_a_stopped_broker() {
 }
 
 #[test]
+fn a_voter_matters_only_if_the_controller_is_lost() {
+    let voters = "controller = { voters = [1, 4, 5], active = 5 }";
+    for (brokers, code) in [("[4]", 3), ("[5]", 0)] {
+        let rest = format!(
+            "{voters}\n{PRODUCER}\n\
+             fault = [{{ name = 'f', kind = 'crash', brokers = {brokers}, at = '5s', restart.after = '9s' }}]"
+        );
+        replay_with(&rest, "").code(code);
+    }
+}
+
+#[test]
+fn a_rolling_restart_acts_on_a_broker_only_when_it_gets_there() {
+    for (order, code) in [("[4, 5, 1]", 3), ("[1, 4, 5]", 0)] {
+        let rest = format!(
+            "producer = [{{ name = 'p', arrivals = {{ rate = '2/s', until = '4s' }} }}]\n\
+             fault = [{{ name = 'f', kind = 'rolling-restart', brokers = {order}, at = '1s', restart.after = '4s' }}]"
+        );
+        replay_with(&rest, "").code(code);
+    }
+}
+
+#[test]
+fn a_held_message_acts_on_the_broker_of_its_link() {
+    let lab = Lab::new();
+    let scenario = "title = 't'\nduration = '9s'\nbrokers = 2\n\
+        topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [2] }]\n\
+        producer = [{ name = 'a', topic = 'a', arrivals = { kind = 'recorded', times = ['4s'] } },\n\
+                    { name = 'b', topic = 'b', rate = '5/s' }]\n\
+        fault = [{ name = 'f', kind = 'hold', message = 'produce', at = '2s', for = '5s' }]\n\
+        expect = [{ that = 'e', holds = 'records_lost == 0', of = 'producer a' }]";
+    lab.write("s.toml", scenario);
+    let got = run_in(&lab, "replay s.toml --strict --no-files").code(3);
+    got.out_has("the producer a took no part");
+}
+
+#[test]
+fn an_unclean_election_destroys_stored_records() {
+    replay("unclean-election", "").out_lacks("took no part");
+}
+
+#[test]
+fn a_reported_lag_and_a_full_network_can_still_rise() {
+    for file in ["rising-reported-lag", "unreported-lag", "full-network"] {
+        replay(file, "").code(3).out_has("(the run ended first)");
+    }
+}
+
+#[test]
 fn a_stopped_broker_is_a_fault_only_until_it_has_restarted() {
     for (first, code) in [("9s", 0), ("25s", 3)] {
         let rest = format!(

@@ -9,7 +9,7 @@
 use std::ops::Range;
 
 use isrlab_scenarios::{Expectation, ScenarioPart, Subject};
-use isrlab_sim::spec::{FaultEffect, Partitioner, ProducerSpec};
+use isrlab_sim::spec::{BrokerRef, FaultEffect, Partitioner, ProducerSpec, Target};
 use isrlab_sim::summary::{FaultExposure, RunSummary};
 use itertools::Itertools;
 
@@ -163,7 +163,15 @@ fn faults(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
             let all = 0..cell.spec.application_producers().len();
             Some(missed_by(cell, all, &[exposure], "no record met it"))
         } else {
-            Some(Unused::because(why_unneeded(&fault.effect)))
+            let is_random = matches!(fault.effect.target(), Some(Target::One(BrokerRef::Random)));
+            Some(Unused {
+                reason: why_unneeded(&fault.effect),
+                remedy: if is_random {
+                    "isrlab sweep with several seeds"
+                } else {
+                    ""
+                },
+            })
         };
         checks.push(check(ScenarioPart::Fault(fault.name.clone()), unused));
     }

@@ -172,6 +172,7 @@ impl LagSummary {
             return LagCounts {
                 unknown: sum.unknown,
                 unknown_time: sum.unknown_time,
+                is_partial: sum.is_partial,
                 ..LagCounts::default()
             };
         }

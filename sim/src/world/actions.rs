@@ -6,7 +6,8 @@
 use super::Cluster;
 use crate::monitor::{Action, ActionTarget, Awaited};
 use crate::spec::{
-    BrokerFault, FaultEffect, FaultSpec, OperatorCommand, PartitionAction, Reassignment, Stop,
+    BrokerFault, FaultEffect, FaultSpec, ManualElection, OperatorCommand, PartitionAction,
+    Reassignment, Stop,
 };
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 
@@ -45,7 +46,10 @@ impl Cluster {
         let mut actions = self.actions_of(applied, &timed);
         let mut voters = self.spec.quorum.voters.iter();
         if voters.any(|voter| voter.faults.contains(&applied.spec.name)) {
-            actions.push(timed);
+            actions.push(Action {
+                target: ActionTarget::DedicatedVoters,
+                ..timed
+            });
         }
 
         for action in actions {
@@ -68,15 +72,6 @@ impl Cluster {
             partitions.sort_unstable();
             on(ActionTarget::Partitions(partitions))
         };
-        let stops = |brokers: &[BrokerIndex], awaited: Awaited, handles_stored| {
-            let stop = |&broker| Action {
-                until: self.now(),
-                awaits: Some(awaited.clone()),
-                handles_stored,
-                ..on(ActionTarget::StoppedBroker(broker))
-            };
-            brokers.iter().map(stop).collect()
-        };
 
         match applied.spec.effect {
             FaultEffect::Brokers(_, BrokerFault::Stop(how, _)) => {
@@ -87,11 +82,11 @@ impl Cluster {
                 } else {
                     &applied.stopped
                 };
-                stops(brokers, Awaited::Restart, destroys)
+                let stop = |&broker| self.stop_action(applied.fault, broker, destroys);
+                brokers.iter().map(stop).collect()
             }
-            FaultEffect::Restarts(_, restart) => {
-                stops(applied.brokers, Awaited::Operator, restart.replaces_disk)
-            }
+            // The operator begins an action when it reaches a broker.
+            FaultEffect::Restarts(..) => Vec::new(),
 
             FaultEffect::Brokers(_, BrokerFault::FetcherStall(partition, _))
             | FaultEffect::Admin(PreferLeader(partition, _) | CancelReassignment(partition)) => {
@@ -101,15 +96,21 @@ impl Cluster {
                 handles_stored: action != PartitionAction::EmptyIsrChange,
                 ..on_partitions(&[partition])
             }],
-            FaultEffect::Admin(Elect(ref partitions, _)) => vec![on_partitions(partitions)],
+            FaultEffect::Admin(Elect(ref partitions, election)) => vec![Action {
+                handles_stored: election == ManualElection::Unclean,
+                ..on_partitions(partitions)
+            }],
             FaultEffect::Admin(SetMinIsr(topic, _)) => {
                 let partitions = self.spec.partitions_of(topic).map(PartitionIndex);
                 vec![on(ActionTarget::Partitions(partitions.collect()))]
             }
             FaultEffect::Admin(Reassign(ref moves)) => self.actions_of_moves(moves, timed),
 
-            FaultEffect::Controller(..) | FaultEffect::Hold { broker: None, .. } => {
-                vec![timed.clone()]
+            FaultEffect::Controller(..) => vec![timed.clone()],
+            FaultEffect::Hold { broker: None, .. } => {
+                let network = &self.environment.network;
+                let broker = network.broker_of_held(applied.fault as u32);
+                Vec::from_iter(broker.map(|broker| on(ActionTarget::RunningBroker(broker))))
             }
             FaultEffect::Brokers(..) | FaultEffect::Hold { .. } => {
                 let brokers = applied.brokers.iter();
@@ -120,6 +121,17 @@ impl Cluster {
             FaultEffect::Links { ref links, .. } => vec![on(ActionTarget::Links(links.clone()))],
             FaultEffect::Mirror { mirror, .. } => vec![on(ActionTarget::Mirror(mirror))],
             FaultEffect::ShareWrites { group, .. } => vec![on(ActionTarget::ShareGroup(group))],
+        }
+    }
+
+    /// Returns the action of a fault that stops a broker now, and possibly `destroys` its records.
+    pub(super) fn stop_action(&self, fault: usize, broker: BrokerIndex, destroys: bool) -> Action {
+        Action {
+            fault,
+            target: ActionTarget::StoppedBroker(broker),
+            until: self.now(),
+            awaits: Some(Awaited::Restart),
+            handles_stored: destroys,
         }
     }
 

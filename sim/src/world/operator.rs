@@ -65,6 +65,8 @@ enum Work {
 /// A rolling restart, which handles one broker at a time.
 #[derive(Clone, Debug)]
 struct Restarts {
+    /// The index of the fault.
+    fault: usize,
     spec: Restart,
     /// The current broker, followed by the later ones.
     brokers: VecDeque<BrokerIndex>,
@@ -185,6 +187,7 @@ impl Cluster {
     /// Lets an operator restart the `brokers` in order, for the fault with this index.
     pub(super) fn begin_restarts(&mut self, index: u32, spec: Restart, brokers: &[BrokerIndex]) {
         let work = Restarts {
+            fault: index as usize,
             spec,
             brokers: brokers.iter().copied().collect(),
             phase: Phase::Stopping,
@@ -395,6 +398,10 @@ impl Cluster {
         let is_down = !self.brokers[index].is_running();
         if is_down && spec.replaces_disk {
             self.broker(index, observer, Broker::replace_disk);
+        }
+        if begins || (is_down && spec.replaces_disk) {
+            let action = self.stop_action(work.fault, index, spec.replaces_disk);
+            self.environment.monitor.begin_action(action, self.now());
         }
         is_down
     }

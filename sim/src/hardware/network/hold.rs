@@ -115,6 +115,13 @@ impl Network {
         is_same_socket && (!is_to_controller || both_are_metadata)
     }
 
+    /// Returns the broker of the link on which a fault holds a message; `None` if it holds none.
+    pub(crate) fn broker_of_held(&self, fault: u32) -> Option<BrokerIndex> {
+        let holds = self.holds.iter().filter(|hold| hold.fault == fault);
+        let held = holds.filter_map(|hold| hold.messages.first()).next_back()?;
+        Some(self.link(self.peek(*held).connection).broker)
+    }
+
     /// Removes the holds that have not taken a message yet.
     pub(crate) fn cancel_waiting_holds(&mut self) {
         self.holds.retain(|hold| !hold.messages.is_empty());

@@ -220,7 +220,7 @@ pub(super) fn signed(value: i64) -> Option<MetricReading> {
     Some(MetricReading::Exact(MetricValue::Count(value)))
 }
 
-/// Reads the longest time for which one bottleneck of this kind was the limit.
+/// Reads the longest time for which one bottleneck of this kind was the limit. It rises while one is full.
 pub(super) fn longest_bottleneck(summary: &RunSummary, kind: LimitKind) -> Option<MetricReading> {
     // The list has the longest first.
     let bottlenecks = summary.bottlenecks();
@@ -231,8 +231,16 @@ pub(super) fn longest_bottleneck(summary: &RunSummary, kind: LimitKind) -> Optio
         .resources
         .iter()
         .filter(|usage| LimitKind::of(&usage.resource) == kind);
+    let longest_ns = longest.map_or(0, |bottleneck| bottleneck.time.as_nanos());
+
+    // Use is measured in whole seconds.
+    let last_second = end(summary) - SimDuration::from_secs(1);
+    let mut last_full = resources.clone().filter_map(|usage| usage.last_full);
+    if last_full.any(|time| time > last_second) {
+        return gauge(MetricValue::Nanos(longest_ns), true);
+    }
     above_threshold(
-        longest.map_or(0, |bottleneck| bottleneck.time.as_nanos()),
+        longest_ns,
         resources.map(|usage| usage.full_ns).max().unwrap_or(0),
     )
 }
@@ -262,9 +270,16 @@ pub(super) fn last_lag(counts: LagCounts) -> Option<MetricReading> {
     signed(counts.last?)
 }
 
-/// Reads the highest reported lag. It is only a lower bound if an unreported backlog would raise it.
-pub(super) fn highest_lag(counts: LagCounts) -> Option<MetricReading> {
+/// Reads the highest reported lag. It is only a lower bound if a reader is falling behind, or if an unreported backlog
+/// would raise it.
+pub(super) fn highest_lag(summary: &RunSummary) -> Option<MetricReading> {
+    let counts = summary.lag.reported();
     let max = counts.max?;
+
+    let mut readers = summary.lag.readers.values();
+    if readers.any(|reader| reader.backlog.growth_per_s() > 0.0) {
+        return gauge(MetricValue::Count(max), true);
+    }
     if counts.max_with_unreported <= max {
         return signed(max);
     }
@@ -272,6 +287,14 @@ pub(super) fn highest_lag(counts: LagCounts) -> Option<MetricReading> {
         value: MetricValue::Count(max),
         with_unreported: MetricValue::Count(counts.max_with_unreported),
     })
+}
+
+/// Reads the time without a reported lag. It rises while a partition with a backlog has no report.
+pub(super) fn time_without_lag(counts: LagCounts) -> Option<MetricReading> {
+    gauge(
+        MetricValue::Nanos(counts.unknown_time.as_nanos()),
+        counts.is_partial,
+    )
 }
 
 /// Reads the most records that one of the backlogs ever had. It counts as rising while a reader is falling behind.

@@ -737,7 +737,7 @@ metrics! {
         name: "reported_lag_max", label: "highest reported lag", prominence: Detail,
         unit: Count, over_seeds: Max, read_at: EndOfLoad,
         needs: Formulas, on_real_brokers: Unobserved, premise: LAG,
-        read: |run| highest_lag(run.lag.reported()),
+        read: highest_lag,
         doc: "Highest total lag that one mirror or share group reported. It is a lower bound if a larger backlog had no report.",
     }
     ReportedLagBelowMax {
@@ -765,7 +765,7 @@ metrics! {
         name: "reported_lag_unknown_ms", label: "time without a lag", prominence: Detail,
         unit: Milliseconds, over_seeds: Max, read_at: EndOfLoad,
         needs: Formulas, on_real_brokers: Unobserved, premise: LAG,
-        read: |run| nanos(run.lag.reported().unknown_time.as_nanos()),
+        read: |run| time_without_lag(run.lag.reported()),
         doc: "Longest total time in which one reader reported no lag for a partition with a backlog.",
     }
     ReportedLagExcessRises {

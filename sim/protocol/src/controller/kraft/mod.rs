@@ -31,11 +31,13 @@ pub use alter_partition::{AlterPartitionData, IsrMember};
 pub use broker::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, BrokerState, HeartbeatResponse,
 };
-pub use directory::{AssignReplicasToDirs, Directories, DirectoryId, SenderEpoch};
+pub use directory::{AssignReplicasToDirs, SenderEpoch};
 pub use election::ManualElection;
 pub use error::ControllerError;
 use index::Index;
-pub use partition::{BrokerList, LastKnownLeader, LeaderRecovery, PartitionState};
+pub use partition::{
+    BrokerList, Directories, DirectoryId, LastKnownLeader, LeaderRecovery, PartitionState,
+};
 use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
 pub(crate) use progress::{Duty, Occasion};
