@@ -1,7 +1,7 @@
 //! The options that change a scenario. The commands and the Rust library share them.
 //!
 //! [`Changes::apply`] adds rules and invariants, selects the profiles that will run, and then applies
-//! `--properties` and `--set`. Those two come last, because their values are checked under the selected profiles.
+//! `--set` and `--properties`. Those two come last, because their values are checked under the selected profiles.
 //!
 //! An *added* rule comes from `--rule`, and not from the scenario's file. The options *request* these profiles:
 //!
@@ -25,7 +25,6 @@ use itertools::Itertools;
 
 use crate::build::rules::{OwnRule, ProfileError};
 use crate::diagnostic::LoadError;
-use crate::kafka::ELR;
 use crate::rule_file::RuleFile;
 use crate::scenario::{Scenario, Selection};
 
@@ -97,19 +96,37 @@ impl Changes {
         };
         scenario = scenario.select(selection);
 
-        let mut overrides = self.overrides.clone();
-        if !self.properties.is_empty() {
-            // The ELR decides whose `min.insync.replicas` is in force.
-            let of_elr = overrides.extract_if(.., |(key, _)| key.ends_with(ELR));
-            scenario = scenario.with_overrides(&of_elr.collect_vec())?;
-            scenario = scenario.with_properties(&self.properties)?;
-        }
-        if !overrides.is_empty() {
-            scenario = scenario.with_overrides(&overrides)?;
-        }
+        scenario = self.with_settings(scenario)?;
         check_formulas_are_used(&scenario)?;
         scenario.check_formula_names()?;
         Ok((scenario, notes))
+    }
+
+    /// Applies `--set`, and then resolves the files of `--properties` against the result.
+    fn with_settings(&self, mut scenario: Scenario) -> Result<Scenario, LoadError> {
+        // An override can need another one, or the files. For example, `controller.active` needs the voters.
+        let mut waiting = Vec::new();
+        if self.properties.is_empty() {
+            waiting.clone_from(&self.overrides);
+        } else {
+            for pair in &self.overrides {
+                waiting.push(pair.clone());
+                let with_waiting = scenario.with_overrides(&waiting);
+                if let Ok(changed) = with_waiting {
+                    scenario = changed;
+                    waiting.clear();
+                } else if let Ok(changed) = scenario.with_overrides(std::slice::from_ref(pair)) {
+                    scenario = changed;
+                    waiting.pop();
+                }
+            }
+            scenario = scenario.with_properties(&self.properties)?;
+        }
+
+        if waiting.is_empty() {
+            return Ok(scenario);
+        }
+        scenario.with_overrides(&waiting)
     }
 
     /// Returns the profiles that the options request, each once. The table at the top of this file has the cases.

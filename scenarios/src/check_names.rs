@@ -10,10 +10,10 @@ use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
 use crate::file::ScenarioFile;
-use crate::import::{ROLE_NAMES, VERSION};
 use crate::kafka;
 use crate::schema::SchemaNode;
 use crate::suggest::{did_you_mean, excerpt};
+use crate::unused::{BROKERS, CONTROLLERS, PARTIAL_LOG, VERSION};
 
 /// Allows every violation that is not required to hold.
 pub const ALLOW_ALL: &str = "all";
@@ -90,7 +90,8 @@ impl<'a> CheckNames<'a> {
     /// If no violation or unused setting can have the name.
     pub fn check_allowed(&self, name: &str) -> Result<(), UnknownCheckName> {
         if self.is_part(name)
-            || (self.has_settings && (is_setting(name) || ROLE_NAMES.contains(&name)))
+            || (self.has_settings
+                && (is_setting(name) || [BROKERS, CONTROLLERS, PARTIAL_LOG].contains(&name)))
         {
             return Ok(());
         }

@@ -126,6 +126,12 @@ pub(crate) fn fixed_default(owner: &str, name: &str) -> Option<&'static str> {
         .find_map(|(line, _)| line.strip_prefix(name)?.strip_prefix('='))
 }
 
+/// Whether a setting of any owner can change a result: it is simulated, or has a [`fixed_default`].
+pub(crate) fn can_change_result(name: &str) -> bool {
+    let is_its_line = |line: &&str| line.split('=').next() == Some(name);
+    !is_not_simulated(name) || FIXED.keys().any(is_its_line)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

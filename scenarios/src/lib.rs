@@ -71,7 +71,7 @@ pub use schema::schema;
 pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
 pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};
-pub use unused::{Difference, UnusedSetting};
+pub use unused::{Difference, UnusedReason, UnusedSetting};
 pub use versions::versions;
 
 /// The text that precedes the violation of a model's counterexample, in the key `that` of an `[[expect]]` table.

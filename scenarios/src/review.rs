@@ -14,7 +14,7 @@ use itertools::Itertools;
 
 use crate::build::clients::client_profile;
 use crate::build::range_notes;
-use crate::build::supported::{client_reads, has_effect, has_setting};
+use crate::build::supported::{client_reads, has_setting, ignores};
 use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings, property_value};
 use crate::import::{broker_defaults, has_value, profile_names, table_names};
 use crate::kafka::CLIENTS;
@@ -127,10 +127,10 @@ impl Scenario {
                 Some(place) if layer.kind == LayerKind::File => place,
                 _ => layer.place.clone(),
             };
-            ignored.push(UnusedSetting::new(
+            ignored.push(UnusedSetting::overruled(
                 &entry.path.key,
                 &place,
-                &format!("it {reason}"),
+                format!("it {reason}"),
             ));
         }
         ignored
@@ -181,14 +181,14 @@ impl Scenario {
 
         let profiles = self.selected().iter();
         let mut clients = profiles.map(|profile| client_profile(version, profile));
-        let is_read = clients.any(|client| client_reads(key, &client));
+        let is_read = clients.any(|client| client_reads(key, client.producer.rules));
         if is_read || has_value(&defaults, key, &entry.value.text) {
             return None;
         }
 
         let first = ClientProfile::VERSIONS
             .into_iter()
-            .find(|client| client_reads(key, client))?;
+            .find(|client| client_reads(key, client.producer.rules))?;
         Some(format!("has no effect before client {}", first.name))
     }
 
@@ -394,12 +394,6 @@ fn compression_note(file: &ScenarioFile) -> Option<String> {
         .filter_map(|(prefix, settings)| settings.get(&format!("{prefix}compression.type")))
         .any(|codec: Compression| codec != Compression::None)
         .then(|| note.to_owned())
-}
-
-/// Whether `name` is a broker setting that the profile lacks or never reads.
-pub(crate) fn ignores(profile: &Profile, name: &str) -> bool {
-    SchemaNode::section("settings").key(name).is_some()
-        && !(has_setting(name, profile) && has_effect(name, profile))
 }
 
 /// Returns a clause about the profiles that ignore a setting; `None` if none does.

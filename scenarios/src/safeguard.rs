@@ -79,24 +79,28 @@ impl Safeguard {
 
     /// Whether the `changed` cluster protects records in each way as well as the user's `own`.
     pub fn all_kept(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
-        Self::ALL.into_iter().all(|safeguard| {
-            let safe_level = match safeguard {
-                Self::MinIsr => SAFE_MIN_ISR.into(),
-                _ => i64::MAX,
-            };
-            let is_kept = |(old, new): (i64, i64)| new >= old.min(safe_level);
-            let old = safeguard.levels(own);
-            let new = safeguard.levels(changed);
-            if old.len() == new.len() {
-                return zip(old, new).all(is_kept);
-            }
+        let is_kept = |safeguard: Self| safeguard.is_kept(own, changed);
+        Self::ALL.into_iter().all(is_kept)
+    }
 
-            // With other numbers of clients or partitions, only the weakest can be compared.
-            old.into_iter()
-                .min()
-                .zip(new.into_iter().min())
-                .is_none_or(is_kept)
-        })
+    /// Whether this setting protects records in the `changed` cluster as well as in the user's `own`.
+    pub(crate) fn is_kept(self, own: &ClusterSpec, changed: &ClusterSpec) -> bool {
+        let safe_level = match self {
+            Self::MinIsr => SAFE_MIN_ISR.into(),
+            _ => i64::MAX,
+        };
+        let is_kept = |(old, new): (i64, i64)| new >= old.min(safe_level);
+        let old = self.levels(own);
+        let new = self.levels(changed);
+        if old.len() == new.len() {
+            return zip(old, new).all(is_kept);
+        }
+
+        // With other numbers of clients or partitions, only the weakest can be compared.
+        old.into_iter()
+            .min()
+            .zip(new.into_iter().min())
+            .is_none_or(is_kept)
     }
 
     /// Returns a level for each client, topic or partition of a cluster. A higher level is safer.

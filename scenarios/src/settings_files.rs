@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use isrlab_protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
+use crate::build::supported::ignores;
 use crate::diagnostic::LoadError;
 use crate::document::stronger_keys;
 use crate::file::ScenarioFile;
@@ -15,7 +15,6 @@ use crate::import::{Holder, Properties, Simulated, WrittenValue};
 use crate::kafka::{BROKER, Readers, is_setting_of};
 use crate::layer::{Layer, TableKey};
 use crate::revert::{ScenarioKey, display_key, is_default_of};
-use crate::review::ignores;
 use crate::scenario::{Runs, Scenario};
 use crate::schema::SchemaNode;
 
@@ -23,7 +22,7 @@ impl Scenario {
     /// Gives the brokers and clients the settings that are in force with `files`. A file can hold Java properties,
     /// `KAFKA_*` variables, a log, or the output of `kafka-configs --describe`.
     ///
-    /// The value in force depends on the ELR, so override `eligible.leader.replicas.version` first. A profile ignores
+    /// The files are resolved against the scenario as it is, so apply overrides first. A profile ignores
     /// the settings that its Kafka version lacks. [`Scenario::unused_settings`] lists what is not simulated.
     ///
     /// # Errors
@@ -48,6 +47,7 @@ impl Scenario {
         for note in self.replaced_value_notes(&scenario, &properties) {
             properties.add_note(note);
         }
+        properties.find_allowed_losses(self, &scenario);
         scenario.input.properties = Arc::new(properties);
         Ok(scenario)
     }
@@ -192,13 +192,14 @@ impl Simulated for Scenario {
             .any(|(key, layer)| key == name && layer.kind.is_set_or_vary())
     }
 
+    fn applies(&self, layer: &Layer) -> bool {
+        self.applied_overrides()
+            .any(|(_, applied)| applied == layer)
+    }
+
     fn has_values(&self, added: Vec<Layer>) -> bool {
         let other = self.reload(self.layers_with(added), Runs::Changed);
         other.is_ok_and(|other| self.has_clusters_of(&other))
-    }
-
-    fn ignores(profile: &Profile, name: &str) -> bool {
-        ignores(profile, name)
     }
 }
 

@@ -379,7 +379,9 @@ fn a_search_names_the_setting_and_offers_no_allowance_for_a_fault() {
         .run_line(&format!("{search} --no-shrink --set fixed=all"))
         .code(1)
         .out_has("try min.insync.replicas=2 (from mine.toml:9) instead of 1 (from one-copy.properties:1)")
-        .out_lacks("--allow");
+        .out_has("the files allow a loss")
+        .out_lacks("--allow disk-loss")
+        .out_lacks("--allow committed-is-kept");
 }
 
 #[test]

@@ -337,7 +337,6 @@ fn the_settings_that_a_producer_logs_are_read_in_any_layout() {
 
     for file in [
         "producer.txt",
-        "values-only.txt",
         "compose.log",
         "json.log",
         "syslog.log",
@@ -347,7 +346,10 @@ fn the_settings_that_a_producer_logs_are_read_in_any_layout() {
         "comment.txt",
     ] {
         assert_eq!(
-            overrides(&lab, &format!("--properties {file}")),
+            overrides(
+                &lab,
+                &format!("--properties {file} --allow acks --allow partial-log")
+            ),
             ["producer.app.acks=1", "producer.app.linger.ms=20"],
             "{file}"
         );
@@ -366,7 +368,7 @@ fn no_default_in_a_real_log_is_unused() {
         let files = files.map(|owner| format!("--properties {owner}-{version}.log"));
         for profile in profiles {
             let options = format!(
-                "s.toml --duration 1s --profile {profile} --allow version {}",
+                "s.toml --duration 1s --profile {profile} --allow version --allow acks {}",
                 files.join(" ")
             );
             replay(&lab, &options).code(0);
@@ -380,8 +382,16 @@ fn no_default_in_a_real_log_is_unused() {
         "4.0.log",
         format!("{old}\tmetadata.recovery.rebootstrap.trigger.ms = 300000\n"),
     );
-    replay(&lab, "s.toml --duration 1s --properties 3.9.log").code(0);
-    replay(&lab, "s.toml --duration 1s --properties 4.0.log").code(3);
+    replay(
+        &lab,
+        "s.toml --duration 1s --properties 3.9.log --allow partial-log",
+    )
+    .code(0);
+    replay(
+        &lab,
+        "s.toml --duration 1s --properties 4.0.log --allow partial-log",
+    )
+    .code(3);
 }
 
 #[test]
@@ -392,7 +402,7 @@ fn a_note_names_the_value_that_a_default_replaces() {
         .replace("rate =", "acks = \"all\", rate =");
     lab.write("s.toml", scenario);
     replay(&lab, "s.toml --duration 1s --properties producer-2.8.2.log")
-        .code(0)
+        .code(3)
         .err_has("Kafka's default producer.app.acks=1 replaces acks=all (s.toml:6)")
         .err_has("client 2.8.2 is simulated");
 }
@@ -448,7 +458,7 @@ fn only_the_latest_block_of_a_broker_counts() {
     ];
     lab.write("server.log", blocks.concat());
     assert_eq!(
-        overrides(&lab, "--properties server.log"),
+        overrides(&lab, "--properties server.log --allow partial-log"),
         ["min.insync.replicas=2"]
     );
 }

@@ -31,6 +31,7 @@ mod formulas;
 mod fuzz;
 mod gate;
 mod generated_rules;
+mod harmful_edits;
 mod harmful_rules;
 mod hostile;
 mod inputs;

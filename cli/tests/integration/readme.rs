@@ -302,7 +302,7 @@ fn the_guide_to_ci_works() {
     }
 
     let gate = "isrlab replay mine.toml --properties server.properties --strict --junit gate.xml";
-    for (min_isr, code) in [(1, 0), (3, 1)] {
+    for (min_isr, code) in [(1, 3), (2, 0), (3, 1)] {
         let lab = &runner.lab;
         lab.write(
             "server.properties",

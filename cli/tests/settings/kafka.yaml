@@ -15,7 +15,24 @@ spec:
 apiVersion: kafka.strimzi.io/v1beta2
 kind: KafkaTopic
 metadata:
-  name: logs
+  name: orders
 spec:
   config:
     min.insync.replicas: 1
+    retention.ms: 86400000
+    unclean.leader.election.enable: false
+---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaTopic
+metadata:
+  name: logs
+spec:
+  config:
+    unclean.leader.election.enable: true
+---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaTopic
+metadata:
+  name: events
+spec:
+  partitions: 3

@@ -433,14 +433,16 @@ impl PlanResults {
         for unused in plan.scenario.unused_settings(&plan.axes) {
             let mut check = Check {
                 name: unused.label(),
+                advice: unused.advice(),
                 place: unused.place,
-                advice: format!("--allow {} to accept that", unused.name),
-                ..Check::not_tested(CheckId::Setting(unused.name.clone()), unused.reason)
+                ..Check::not_tested(
+                    CheckId::Setting(unused.name.clone()),
+                    unused.reason.to_string(),
+                )
             };
             if let Some(difference) = unused.difference {
                 check.kind = CheckKind::Difference;
                 check.name = difference.statement;
-                check.advice = format!("{}, or {}", difference.remedy, check.advice);
             }
             gate.apply(&mut check);
 

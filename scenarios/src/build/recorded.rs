@@ -72,7 +72,7 @@ impl Load<'_> {
     /// Reports a `part`, [`COLUMNS`] or [`ROWS`], of the arrivals at `place`, which may be empty.
     fn unused(self, part: &str, place: &str, reason: &str) -> UnusedSetting {
         let name = format!("producer.{}.{part}", self.producer);
-        UnusedSetting::new(&name, place, reason)
+        UnusedSetting::overruled(&name, place, reason)
     }
 
     /// Reports the arrivals that come after the end of the load; `None` if none does.

@@ -4,14 +4,16 @@
 //! `server.properties` file. A profile may also accept a setting and ignore it, as KRaft does with
 //! `zookeeper.session.timeout.ms`.
 
+use isrlab_protocol::client::ClientRules;
 use isrlab_protocol::controller::ControllerRules;
-use isrlab_protocol::profile::{ClientProfile, FetchSizeRule};
+use isrlab_protocol::profile::FetchSizeRule;
 use isrlab_protocol::{IsrProfile, Profile};
 
 use super::settings::apply;
 use super::{Blueprint, share, throttle, timestamps};
 use crate::diagnostic::Problem;
 use crate::file::{ClusterSettings, Settings};
+use crate::schema::SchemaNode;
 
 /// Returns false for a broker setting that the profile ignores, and true for all other keys.
 pub fn has_effect(key: &str, profile: &Profile) -> bool {
@@ -39,9 +41,14 @@ pub fn has_effect(key: &str, profile: &Profile) -> bool {
     }
 }
 
+/// Whether `name` is a broker setting that the profile lacks or never reads.
+pub(crate) fn ignores(profile: &Profile, name: &str) -> bool {
+    SchemaNode::section("settings").key(name).is_some()
+        && !(has_setting(name, profile) && has_effect(name, profile))
+}
+
 /// Returns false for a setting that this version of the Java clients lacks, and true for all other keys.
-pub fn client_reads(key: &str, client: &ClientProfile) -> bool {
-    let rules = client.producer.rules;
+pub fn client_reads(key: &str, rules: ClientRules) -> bool {
     match key {
         "delivery.timeout.ms" => rules.delivery_timeout,
         "retry.backoff.max.ms" => rules.exponential_backoff,

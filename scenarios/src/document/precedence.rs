@@ -207,7 +207,7 @@ pub(super) fn resolve(
                         let is_earlier = sources.layer(own_span).kind.applies_before(layer.kind);
                         if is_hidden_everywhere || (is_earlier && !is_default_of_topics) {
                             let clause = format!("it {reason}");
-                            hidden.push(UnusedSetting::new(setting, &layer.place, &clause));
+                            hidden.push(UnusedSetting::overruled(setting, &layer.place, clause));
                         }
                     }
                 }

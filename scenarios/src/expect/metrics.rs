@@ -120,6 +120,12 @@ impl ParsedCondition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
+    /// Returns the text of the first operand of `&&` that fails; `None` unless the condition is refuted.
+    pub(super) fn failed_clause(&self, summary: &RunSummary) -> Option<&str> {
+        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
+        fails(&self.expression).then(|| self.first_failing_clause(fails).0)
+    }
+
     /// Returns the metrics in the first operand of `&&` that fails. The condition must be refuted.
     pub(super) fn failed_metrics(&self, summary: &RunSummary) -> Vec<MetricId> {
         let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;

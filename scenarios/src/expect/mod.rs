@@ -165,12 +165,9 @@ pub struct ExpectationResult {
     pub failed_metrics: Vec<MetricId>,
 }
 
-/// Separates the observed from the expected part in the evidence of a failure.
-const EXPECTED: &str = ", expected ";
-
 /// Returns the status and the evidence of a check that failed.
 fn failure(got: &str, wanted: &str) -> (Status, String) {
-    (Status::Violated, format!("got {got}{EXPECTED}{wanted}"))
+    (Status::Violated, format!("got {got}, expected {wanted}"))
 }
 
 /// Returns the status and the evidence of a check whose premise did not hold.
@@ -285,10 +282,13 @@ impl Expectation {
             .is_some_and(|given| !given.metrics().is_empty())
     }
 
-    /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
-    pub fn clause_in_evidence<'a>(&self, evidence: &'a str) -> Option<&'a str> {
-        let (_, clause) = evidence.rsplit_once(EXPECTED)?;
-        matches!(self.check, ExpectationTest::Metrics { .. }).then_some(clause)
+    /// Returns the first operand of `&&` that fails in a run; `None` unless a condition on metrics fails.
+    pub fn failed_clause(&self, summary: &RunSummary) -> Option<&str> {
+        let ExpectationTest::Metrics { condition, subset } = &self.check else {
+            return None;
+        };
+        let selected = subset.as_ref().map(|subset| summary.select(subset));
+        condition.failed_clause(selected.as_ref().unwrap_or(summary))
     }
 
     /// Returns the profiles in `under`; none if it is about every profile.

@@ -8,23 +8,24 @@ use itertools::Itertools;
 
 use super::java::Entry;
 use super::librdkafka;
-use super::names::{
-    TASKS_MAX, concerns_replication, is_default, is_typo_of, setting_in, table_names,
-};
+use super::names::{TASKS_MAX, concerns_replication, is_default, setting_in, table_names};
 use super::value::{Value, layers_for, plain_value, property_layer};
-use super::versioned::{BY_VERSION, DIFFERS, Owner, VersionedSetting};
+use super::versioned::{BY_VERSION, VersionedSetting};
 use crate::file::ScenarioFile;
 use crate::kafka::{
-    CLIENTS, TOPIC, fixed_default, is_not_simulated, is_setting_of, setting_names, split_client,
+    CLIENTS, TOPIC, can_change_result, fixed_default, is_setting_of, setting_names, split_client,
 };
 use crate::layer::Layer;
 use crate::schema::SchemaNode;
 use crate::suggest::nearest;
-use crate::unused::{MISSPELT, OTHER_NAME, UnusedSetting};
+use crate::unused::{UnusedReason, UnusedSetting};
 
 /// The maximum number of unknown names that get a "did you mean" suggestion. Each suggestion requires a comparison with
 /// every known setting.
 const SUGGESTIONS_MAX: usize = 256;
+
+/// The most characters of the places in the note on unknown names. The note then fits into three lines.
+const PLACES_WIDTH_MAX: usize = 180;
 
 /// The name prefixes of broker plugins. A plugin has its own clients and topics, so its settings can end with the name
 /// of a Kafka setting without being meant for the broker.
@@ -40,8 +41,8 @@ pub(super) struct Account {
     /// Settings that have no effect in their file, such as `acks` in a broker's file, and settings for a kind of client
     /// that the scenario lacks.
     pub not_applicable: BTreeSet<String>,
-    /// The place of each name that Kafka does not have. The name itself might be a secret.
-    unknown_places: Vec<String>,
+    /// The place of each name that Kafka does not have, and a similar setting. The name itself might be a secret.
+    unknown_places: Vec<(String, Option<&'static str>)>,
     /// The number of names in dumps that only a vendor's build of Kafka has.
     pub foreign_count: usize,
     /// The settings that are unused under every profile, and that could change the result.
@@ -84,15 +85,30 @@ impl Account {
         let total = (count > 0).then(|| format!("{used} of {count} settings are used{hint}"));
 
         let readings = self.readings.iter().unique().cloned();
-        let lists = [
-            list("not settings of Kafka", &self.unknown_places),
-            list("overridden by the scenario, --set or --vary", overridden),
-        ];
-        let parts = total
-            .into_iter()
-            .chain(readings)
-            .chain(lists.into_iter().flatten());
+        let overridden = list("overridden by the scenario, --set or --vary", overridden);
+        let parts = total.into_iter().chain(readings).chain(overridden);
         Some(parts.format("; ").to_string()).filter(|text| !text.is_empty())
+    }
+
+    /// Returns a short note with the places of unknown names, likely typos first; `None` if there are none.
+    pub(super) fn unknown_names_note(&self) -> Option<String> {
+        let places = self.unknown_places.iter();
+        let sorted = places.sorted_by_key(|(_, near)| near.is_none());
+        let mut texts = sorted.map(|(place, near)| match near {
+            Some(near) => format!("{place} (did you mean \"{near}\"?)"),
+            None => place.clone(),
+        });
+
+        let mut shown = texts.next()?;
+        let mut left = self.unknown_places.len() - 1;
+        for text in texts {
+            if shown.len() + text.len() > PLACES_WIDTH_MAX {
+                return Some(format!("not settings of Kafka: {shown} and {left} more"));
+            }
+            shown += &format!(", {text}");
+            left -= 1;
+        }
+        Some(format!("not settings of Kafka: {shown}"))
     }
 
     /// Handles a setting that is in the wrong file, such as `acks` in a broker's file.
@@ -106,10 +122,10 @@ impl Account {
         scenario: &ScenarioFile,
     ) -> usize {
         let [producer, consumer] = CLIENTS;
-        let (sections, name) = match split_client(&entry.name) {
-            Some((client, name)) => (vec![client], name),
-            None => (vec![TOPIC, producer, consumer], entry.name.as_str()),
-        };
+        let (prefix, name) = split_client(&entry.name).unzip();
+        let name = name.unwrap_or(&entry.name);
+        let mut sections = vec![TOPIC, producer, consumer];
+        sections.retain(|&section| prefix.is_none_or(|prefix| prefix == section));
 
         let mut used = 0;
         for section in sections {
@@ -119,15 +135,11 @@ impl Account {
             }
             let Some(schema) = SchemaNode::section(section).key(name) else {
                 let default = fixed_default(section, name);
-                used +=
-                    self.check_default(Owner::named(section), name, &entry.value, default, place);
+                used += self.check_default(section, name, &entry.value, default, place);
                 continue;
             };
 
-            let reason = format!(
-                "it is a setting of {section}s, so Kafka ignores it in this file; put it into the scenario's [[{section}]]"
-            );
-            let unused = UnusedSetting::new(name, place, &reason);
+            let unused = UnusedSetting::new(name, place, UnusedReason::WrongFile(section));
             match plain_value(name, &entry.value, schema) {
                 Some(value) => {
                     let layer =
@@ -142,7 +154,7 @@ impl Account {
 
         // The setting may be meant for MirrorMaker 2's clients, which do not read this file. So still report it.
         if used == 0 && concerns_replication(name) {
-            let reason = "no broker or client of the scenario reads it from this file";
+            let reason = UnusedReason::NoReader;
             self.unused.push(UnusedSetting::new(name, place, reason));
         }
         used
@@ -153,7 +165,7 @@ impl Account {
         let Value {
             name, text, place, ..
         } = value;
-        let reason = "Kafka ignores it in this file; put it into the scenario";
+        let reason = UnusedReason::IgnoredInFile;
         let layers = layers_for(name, text, place, scenario);
         self.misplaced
             .push((UnusedSetting::new(name, place, reason), layers));
@@ -165,10 +177,10 @@ impl Account {
     /// Only settings that could change the result have a listed default.
     pub(super) fn check_default(
         &mut self,
-        owner: Owner,
+        owner: &str,
         name: &str,
         value: &str,
-        default: Option<&str>,
+        default: Option<&'static str>,
         place: &str,
     ) -> usize {
         let Some(default) = default else {
@@ -180,14 +192,14 @@ impl Account {
                 .push(VersionedSetting::new(owner, name, value, place));
         } else if !is_default(default, value) {
             let shown = default.split('|').next().filter(|text| !text.is_empty());
-            let reason = format!("{DIFFERS} ({})", shown.unwrap_or("not set"));
-            self.unused.push(UnusedSetting::new(name, place, &reason));
+            let reason = UnusedReason::NotSimulated(shown.unwrap_or("not set"));
+            self.unused.push(UnusedSetting::new(name, place, reason));
         }
         1
     }
 
     /// Records an unused setting, with a note for the user.
-    pub(super) fn note_unused(&mut self, name: &str, place: &str, reason: &str) {
+    pub(super) fn note_unused(&mut self, name: &str, place: &str, reason: UnusedReason) {
         self.warnings.push(format!("{place}: {name}: {reason}"));
         self.unused.push(UnusedSetting::new(name, place, reason));
     }
@@ -195,51 +207,47 @@ impl Account {
     /// Records a name that Kafka lacks. It may be a typo, or belong to a plugin or a container image.
     pub(super) fn add_unknown(&mut self, name: &str, place: &str) {
         let name = split_client(name).map_or(name, |(_, name)| name);
+        let words = name.to_lowercase().replace('_', ".");
+        let is_plugin = PLUGIN_PREFIXES
+            .iter()
+            .any(|prefix| words.starts_with(prefix));
+
+        let mut near = None;
+        if self.unknown_places.len() == SUGGESTIONS_MAX {
+            // Only the first name beyond the limit is reported. It stands for all later ones.
+            let reason = UnusedReason::TooManyNames;
+            self.unused
+                .push(UnusedSetting::new("an unknown name", place, reason));
+        } else if !is_plugin && self.unknown_places.len() < SUGGESTIONS_MAX {
+            near = self.check_spelling(name, place);
+        }
+        self.unknown_places.push((place.to_owned(), near));
+    }
+
+    /// Returns the setting that an unknown name may stand for. That setting is unused, unless it is harmless.
+    fn check_spelling(&mut self, name: &str, place: &str) -> Option<&'static str> {
         let names = setting_names()
             .chain(librdkafka::NAMES.map(|(synonym, _)| synonym))
             .chain([TASKS_MAX]);
-        let is_plugin = PLUGIN_PREFIXES
-            .iter()
-            .any(|prefix| name.starts_with(prefix));
+        let contained = setting_in(name);
+        let near = contained.or_else(|| nearest(name, names))?;
 
-        // `meant` is a known setting that the name abbreviates or ends with. `near` is that setting, or else a setting
-        // with a similar spelling.
-        let mut meant = None;
-        let mut near = None;
-        if !is_plugin && self.unknown_places.len() < SUGGESTIONS_MAX {
-            meant = setting_in(name);
-            near = meant.or_else(|| nearest(name, names));
-        }
-
-        if let Some(meant) = meant {
-            self.unused
-                .push(UnusedSetting::new(meant, place, OTHER_NAME));
-        } else if let Some(near) =
-            near.filter(|near| is_typo_of(name, near) || !is_not_simulated(near))
-        {
-            let has_prefix = name.ends_with(&format!(".{near}"));
-            let reason = if has_prefix { OTHER_NAME } else { MISSPELT };
+        let has_prefix = name.ends_with(&format!(".{near}"));
+        let reason = if contained.is_some() || has_prefix {
+            UnusedReason::OtherName
+        } else {
+            UnusedReason::Misspelt
+        };
+        if can_change_result(librdkafka::java_name_of(near).unwrap_or(near)) {
             self.unused.push(UnusedSetting::new(near, place, reason));
-        } else if self.unknown_places.len() == SUGGESTIONS_MAX {
-            // Only the first name beyond the limit is reported. It stands for all later ones.
-            self.unused.push(UnusedSetting::new(
-                "an unknown name",
-                place,
-                "there are too many to check their spelling",
-            ));
         }
-
-        let hint = near.map(|near| format!(" (did you mean \"{near}\"?)"));
-        self.unknown_places
-            .push(format!("{place}{}", hint.unwrap_or_default()));
+        Some(near)
     }
 }
 
 /// Returns a "did you mean" hint for the first of the `unused` settings that has a wrong name.
 pub(super) fn spelling_help(unused: &[UnusedSetting]) -> Option<String> {
-    let misnamed = unused
-        .iter()
-        .find(|setting| [MISSPELT, OTHER_NAME].contains(&setting.reason.as_str()))?;
+    let misnamed = unused.iter().find(|setting| setting.is_misnamed())?;
     Some(format!(
         "{} is not a setting of Kafka; did you mean \"{}\"?",
         misnamed.place, misnamed.name
@@ -248,12 +256,6 @@ pub(super) fn spelling_help(unused: &[UnusedSetting]) -> Option<String> {
 
 /// Formats names as `title: a, b, c`; `None` if `names` is empty.
 fn list(title: &str, names: impl IntoIterator<Item: std::fmt::Display>) -> Option<String> {
-    // Real configurations have fewer names. The limit only keeps a wrong file from flooding the terminal.
-    const NAMES_MAX: usize = 500;
-    let mut names = names.into_iter();
-    let shown = names.by_ref().take(NAMES_MAX).join(", ");
-    (!shown.is_empty()).then(|| match names.count() {
-        0 => format!("{title}: {shown}"),
-        more => format!("{title}: {shown} and {more} more"),
-    })
+    let names = names.into_iter().join(", ");
+    (!names.is_empty()).then(|| format!("{title}: {names}"))
 }

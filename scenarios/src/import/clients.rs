@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::profile::KafkaVersion;
 
+use super::format::file_and_log_error;
 use super::value::{Value, layers_for};
+use crate::diagnostic::LoadError;
 use crate::file::ScenarioFile;
 use crate::layer::Layer;
 
@@ -19,6 +21,8 @@ pub(super) struct Clients {
     pub values: Vec<(usize, Value)>,
     /// The first file that can hold the settings with each prefix, such as `producer.` or `mirror.A.consumer.`.
     files: BTreeMap<String, String>,
+    /// For `producer` and `consumer`, a log with its settings.
+    pub logs: BTreeMap<&'static str, String>,
     /// For `producer` and `consumer`, the release of the Java client that logged the settings, and the `FILE:LINE` that
     /// shows the release.
     pub releases: BTreeMap<&'static str, (KafkaVersion, String)>,
@@ -32,6 +36,16 @@ impl Clients {
     /// Records that a file can hold the settings whose names start with `prefix`.
     pub(super) fn add_file(&mut self, prefix: String, file: &str) {
         self.files.entry(prefix).or_insert_with(|| file.to_owned());
+    }
+
+    /// Fails if a kind of client has both a file and a log.
+    pub(super) fn check_files_or_log(&self) -> Result<(), LoadError> {
+        for (client, log) in &self.logs {
+            if let Some(file) = self.files.get(&format!("{client}.")) {
+                return Err(file_and_log_error(file, log, &format!("the {client}s")));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the overrides that give the clients of a scenario their release and their library.

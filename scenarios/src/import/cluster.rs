@@ -10,14 +10,12 @@ use isrlab_protocol::profile::KafkaVersion;
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
-use super::dump::LoggedElr;
+use super::dump::{LoggedElr, Section};
 use super::java::Entry;
+use super::nodes::{Nodes, RACK, Roles};
 use crate::kafka::ELR;
-use crate::unused::UnusedSetting;
+use crate::unused::{UnusedSetting, VERSION};
 
-/// The name of an unused version, for `--allow`.
-pub(crate) const VERSION: &str = "version";
-const RACK: &str = "broker.rack";
 pub(super) const PROTOCOL: &str = "inter.broker.protocol.version";
 
 /// The names under which a file states the release of Kafka. They are no settings of Kafka.
@@ -45,7 +43,7 @@ struct PlacedBroker {
 pub(super) struct StatedCluster {
     versions: Vec<StatedVersion>,
     brokers: Vec<PlacedBroker>,
-    /// For each kind of controller, a file that configures it. The key is `true` for ZooKeeper and `false` for KRaft.
+    /// For each kind of controller, a place that configures it. The key is `true` for ZooKeeper and `false` for KRaft.
     controller_files: BTreeMap<bool, String>,
     /// What each log says about the ELR, and where.
     logged_elr: Vec<(LoggedElr, String)>,
@@ -98,39 +96,38 @@ impl StatedCluster {
         true
     }
 
-    /// Reads the settings of the node with this `id`. Returns whether they have anything to compare.
-    pub(super) fn add_node(
-        &mut self,
-        id: Option<i32>,
-        entries: &BTreeMap<&str, &Entry>,
-        file: &str,
-    ) -> bool {
-        let is_chosen = |entry: &&&Entry| !entry.value.is_empty() && !entry.is_default;
-        let entry = |name| entries.get(name).filter(is_chosen);
+    /// Records the version of the protocol that someone has given to a node. Returns whether there is one.
+    pub(super) fn add_protocol(&mut self, section: &Section, file: &str) -> bool {
+        let is_chosen = |entry: &&Entry| !entry.value.is_empty() && !entry.is_default;
+        let Some(protocol) = section.entry(PROTOCOL).filter(is_chosen) else {
+            return false;
+        };
+        self.add_version(release_of(&protocol.value), protocol.place(file));
+        true
+    }
 
-        // A node with `process.roles` uses KRaft (`KafkaConfig.requiresZookeeper` in Kafka 3.9).
-        let roles = entry("process.roles");
-        let names_controller = roles.or(entry("zookeeper.connect")).is_some();
-        if names_controller {
-            self.controller_files
-                .insert(roles.is_none(), file.to_owned());
+    /// Records the kinds of controller and the racks of all nodes.
+    pub(super) fn add_nodes(&mut self, nodes: &Nodes) {
+        for node in &nodes.list {
+            if let Some(roles) = &node.layout.roles {
+                let first = self
+                    .controller_files
+                    .entry(roles.value == Roles::WithZooKeeper);
+                first.or_insert_with(|| roles.place.clone());
+            }
+            if let Some(rack) = node
+                .layout
+                .rack
+                .as_ref()
+                .filter(|_| node.roles.has_broker())
+            {
+                self.brokers.push(PlacedBroker {
+                    id: node.id,
+                    rack: rack.value.clone(),
+                    place: rack.place.clone(),
+                });
+            }
         }
-
-        let protocol = entry(PROTOCOL);
-        if let Some(protocol) = protocol {
-            self.add_version(release_of(&protocol.value), protocol.place(file));
-        }
-
-        let is_broker = roles.is_none_or(|roles| roles.value.contains("broker"));
-        let rack = entry(RACK).filter(|_| is_broker);
-        if let Some(rack) = rack {
-            self.brokers.push(PlacedBroker {
-                id,
-                rack: rack.value.clone(),
-                place: rack.place(file),
-            });
-        }
-        names_controller || protocol.is_some() || rack.is_some()
     }
 
     /// Records a version. `None` stands for a version that isrlab does not know.
@@ -223,7 +220,7 @@ impl StatedCluster {
             "the settings are for {wanted}, but {simulated} is simulated under {others}; use a profile such as --profile {}",
             suggested.name()
         );
-        Some(UnusedSetting::new(name, file, &reason))
+        Some(UnusedSetting::overruled(name, file, reason))
     }
 
     /// Returns the profile of the first known version, with ZooKeeper if the files use it and the version has it.
@@ -259,7 +256,7 @@ impl StatedCluster {
                     with_controller(profile, self.has_zookeeper()).name()
                 ),
             };
-            unused.push(UnusedSetting::new(VERSION, place, &reason));
+            unused.push(UnusedSetting::overruled(VERSION, place, reason));
         }
 
         unused
@@ -283,7 +280,7 @@ impl StatedCluster {
         }?;
 
         let reason = format!("{difference}; give each [[broker]] its broker.rack");
-        Some(UnusedSetting::new(RACK, place, &reason))
+        Some(UnusedSetting::overruled(RACK, place, reason))
     }
 
     /// Describes racks that the scenario lacks, if they group the brokers. One rack for all brokers, or one for
@@ -352,12 +349,7 @@ impl StatedCluster {
 
     /// Returns the number of brokers in each rack of the files, the largest first.
     fn rack_sizes(&self) -> Vec<usize> {
-        // Several files may describe the same broker.
-        let distinct = self
-            .brokers
-            .iter()
-            .unique_by(|broker| (broker.id.ok_or(&broker.place), &broker.rack));
-        group_sizes(distinct.map(|broker| &broker.rack))
+        group_sizes(self.brokers.iter().map(|broker| &broker.rack))
     }
 }
 
@@ -369,7 +361,7 @@ pub(super) fn elr_difference(is_enabled: bool, place: &str, reason: &str) -> Unu
         "the ELR is off in the cluster, but on in the simulation"
     };
     let remedy = format!("--set {ELR}={}", u8::from(is_enabled));
-    UnusedSetting::new(ELR, place, reason).differing(statement.to_owned(), remedy)
+    UnusedSetting::overruled(ELR, place, reason).differing(statement.to_owned(), remedy)
 }
 
 /// Returns how often each name occurs, the most frequent first.

@@ -5,8 +5,9 @@
 //!
 //! 1. The readers of a setting disagree.
 //! 2. A file sets a value that is not in force.
-//! 3. The files have only brokers, or only controllers.
+//! 3. The files have only brokers or only controllers, or lack a voter.
 //! 4. The user's scenario has a value other than Kafka's default, and the files of its readers lack the setting.
+//! 5. The files allow a loss that the user's scenario does not. [`allowed_loss`] reports that.
 
 use isrlab_protocol::Profile;
 use isrlab_sim::spec::ClusterSpec;
@@ -15,17 +16,18 @@ use itertools::Itertools;
 use super::cluster::elr_difference;
 use super::java::Source;
 use super::nodes::{Node, Nodes};
-use super::quorum::UNPLACED;
+use super::quorum::{other_voters, voter_without_file};
 use super::read::Files;
 use super::resolve::{Conflict, InForce, MinIsr, Resolver};
 use super::value::{Value, layers_for, property_layer};
+use crate::build::supported::ignores;
 use crate::file::ScenarioFile;
 use crate::kafka::{FACTOR, MIN_ISR, Readers};
 use crate::layer::Layer;
-use crate::unused::UnusedSetting;
+use crate::safeguard::Safeguard;
+use crate::unused::{BROKERS, CONTROLLERS, UnusedReason, UnusedSetting};
 
-/// The names with which `--allow` accepts the missing files of a role.
-pub(crate) const ROLE_NAMES: [&str; 2] = ["brokers", "controllers"];
+const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
 /// The start of the commands about the cluster's dynamic defaults.
 const KAFKA_CONFIGS: &str =
@@ -43,10 +45,10 @@ pub(crate) trait Simulated {
     fn written_values(&self) -> Vec<WrittenValue>;
     /// Whether `--set` or `--vary` gives a value to this key of `[settings]`.
     fn is_overridden(&self, name: &str) -> bool;
+    /// Whether the scenario has this override, and no later one has replaced it.
+    fn applies(&self, layer: &Layer) -> bool;
     /// Whether the `added` layers would leave the clusters unchanged, because they only repeat a value or a default.
     fn has_values(&self, added: Vec<Layer>) -> bool;
-    /// Whether `name` is a setting of brokers that the profile lacks or never reads.
-    fn ignores(profile: &Profile, name: &str) -> bool;
 }
 
 /// A value in the scenario's own file.
@@ -129,7 +131,9 @@ pub(super) fn unused_settings(
 
     let mut unused = files.account.unused.clone();
     // The files need not say where the voters are if the scenario does.
-    unused.retain(|setting| setting.reason != UNPLACED || first.values().voters.is_empty());
+    unused.retain(|setting| {
+        setting.reason != UnusedReason::UnplacedVoters || first.values().voters.is_empty()
+    });
     for (setting, layers) in &files.account.misplaced {
         if cells.iter().any(|cell| !cell.has_values(layers.clone())) {
             unused.push(setting.clone());
@@ -141,6 +145,9 @@ pub(super) fn unused_settings(
                 .iter()
                 .find_map(|cluster| setting.unused_in(cluster)),
         );
+    }
+    for block in &files.logged_blocks {
+        unused.extend(block.unknown_values(&clusters));
     }
 
     // A sweep may vary the cluster. A fact of the files is in use if one cell has it.
@@ -166,7 +173,8 @@ pub(super) fn unused_settings(
         files.cluster.other_racks(&cluster.brokers)
     }));
 
-    unused.extend(missing_role(&files.nodes));
+    unused.extend(missing_role(&files.nodes).or_else(|| voter_without_file(&files.nodes)));
+    unused.extend(other_voters(&files.nodes));
     let differences = cells
         .iter()
         .flat_map(|cell| differences(files, applied, cell));
@@ -197,7 +205,7 @@ fn other_factor(factor: &Value, cluster: &ClusterSpec) -> Option<UnusedSetting> 
     let mut partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
     let differs = partitions.any(|partition| partition.replicas.len().to_string() != factor.text);
     let reason = "a topic of the scenario has another number of replicas";
-    differs.then(|| UnusedSetting::new(FACTOR, &factor.place, reason))
+    differs.then(|| UnusedSetting::overruled(FACTOR, &factor.place, reason))
 }
 
 /// Reports an output of `kafka-configs` that a cluster with the ELR cannot give, if `cluster` has the ELR.
@@ -217,14 +225,13 @@ fn missing_role(nodes: &Nodes) -> Option<UnusedSetting> {
         .map(|node| node.roles)
         .all_equal_value()
         .ok()?;
-    let [brokers, controllers] = ROLE_NAMES;
     let (missing, reason) = if !roles.has_controller() {
         (
-            controllers,
+            CONTROLLERS,
             "when a broker is fenced, who is elected, and with the ELR the minimum ISR",
         )
     } else if !roles.has_broker() {
-        (brokers, "who is in the ISR, and which writes succeed")
+        (BROKERS, "who is in the ISR, and which writes succeed")
     } else {
         return None;
     };
@@ -233,11 +240,11 @@ fn missing_role(nodes: &Nodes) -> Option<UnusedSetting> {
     let statement = format!("the settings of the {missing} are unknown");
     let reason = format!("no file has that role in process.roles. The {missing} decide {reason}");
     let remedy = format!("--properties with the file or the log of one of the {missing}");
-    Some(UnusedSetting::new(missing, file, &reason).differing(statement, remedy))
+    Some(UnusedSetting::overruled(missing, file, reason).differing(statement, remedy))
 }
 
 /// Returns the differences of single settings in one cell, the most telling first.
-fn differences<S: Simulated>(files: &Files, applied: &[&Value], cell: &S) -> Vec<UnusedSetting> {
+fn differences(files: &Files, applied: &[&Value], cell: &impl Simulated) -> Vec<UnusedSetting> {
     // The default of a topic or a group says nothing about its own value.
     let mut written = cell.written_values();
     written.retain(|value| {
@@ -247,7 +254,7 @@ fn differences<S: Simulated>(files: &Files, applied: &[&Value], cell: &S) -> Vec
     let mut found = Vec::new();
     for ClusterSpec { profile, .. } in cell.clusters() {
         let resolver = Resolver::new(&files.nodes, &profile);
-        let matters = |name: &str| !S::ignores(&profile, name) && !cell.is_overridden(name);
+        let matters = |name: &str| !ignores(&profile, name) && !cell.is_overridden(name);
 
         for name in files.nodes.simulated_names().filter(|name| matters(name)) {
             let in_force = resolver.resolve(name);
@@ -261,7 +268,7 @@ fn differences<S: Simulated>(files: &Files, applied: &[&Value], cell: &S) -> Vec
         for value in &written {
             let is_for_nodes = matches!(value.holder, Holder::Nodes);
             if let Some(file) = file_lacking(files, &resolver, value)
-                && !(is_for_nodes && S::ignores(&profile, &value.name))
+                && !(is_for_nodes && ignores(&profile, &value.name))
                 && !cell.has_values(vec![property_layer(&value.key, "", &file)])
             {
                 found.push(only_in_scenario(&resolver, value, &file));
@@ -324,7 +331,7 @@ fn disagreement(
     } else {
         &other.place
     };
-    UnusedSetting::new(name, place, &reason)
+    UnusedSetting::overruled(name, place, reason)
         .differing(format!("the {nodes} disagree on {name}"), remedy)
 }
 
@@ -360,9 +367,9 @@ fn not_in_force(
             format!("the {nodes} have the dynamic value {actual}"),
             format!("kafka-configs with --alter --delete-config {name}"),
         ),
-        Some((Source::Logged | Source::Described, actual)) if is_on_reader => (
+        Some((Source::Described, actual)) if is_on_reader => (
             format!("the {nodes} run with {actual}"),
-            "the log after a restart with this file".to_owned(),
+            "the output of kafka-configs after a restart with this file".to_owned(),
         ),
         Some((_, actual)) => (
             format!("only the {nodes} read it, and they have {actual}"),
@@ -373,7 +380,7 @@ fn not_in_force(
             format!("--set {name}={text} if the {nodes} have that value"),
         ),
     };
-    UnusedSetting::new(name, place, &reason)
+    UnusedSetting::overruled(name, place, reason)
         .differing(format!("{name}={text} is not in force"), remedy)
 }
 
@@ -399,7 +406,7 @@ fn other_than_simulated(
     );
     let remedy = "one command with the ELR, and one without it".to_owned();
     Some(
-        UnusedSetting::new(name, &value.place, &reason)
+        UnusedSetting::overruled(name, &value.place, reason)
             .differing(format!("{name} depends on the ELR"), remedy),
     )
 }
@@ -426,8 +433,47 @@ fn only_in_scenario(resolver: &Resolver<'_>, written: &WrittenValue, file: &str)
     if resolver.is_stored(name) {
         remedy += &format!(", and {}", store_command(text));
     }
-    UnusedSetting::new(name, place, &reason)
+    UnusedSetting::overruled(name, place, reason)
         .differing(format!("only the scenario has {name}={text}"), remedy)
+}
+
+/// Reports a `value` of the files that allows a loss. `clusters` has the scenario without and with the files, under
+/// each profile.
+pub(super) fn allowed_loss(
+    value: &Value,
+    clusters: &[(ClusterSpec, ClusterSpec)],
+) -> Option<UnusedSetting> {
+    let (name, safeguard, loss) = match value.name.as_str() {
+        MIN_ISR => (
+            MIN_ISR,
+            Safeguard::MinIsr,
+            "the leader alone can acknowledge records, so the loss of one disk can destroy them",
+        ),
+        UNCLEAN_ELECTION => (
+            UNCLEAN_ELECTION,
+            Safeguard::CleanElections,
+            "a replica outside the ISR can become the leader, and drop acknowledged records",
+        ),
+        name if name.ends_with(".acks") && value.text != "all" => (
+            "acks",
+            Safeguard::Acks,
+            "a change of the leader can lose acknowledged records",
+        ),
+        _ => return None,
+    };
+
+    let mut reading = clusters
+        .iter()
+        .filter(|(own, _)| !ignores(&own.profile, &value.name));
+    let (_, changed) = reading.find(|(own, changed)| !safeguard.is_kept(own, changed))?;
+    let no_nodes = Nodes::default();
+    let resolver = Resolver::new(&no_nodes, &changed.profile);
+    let text = resolver.text(value);
+
+    let reason = format!("with {name}={text}, {loss}");
+    let statement = "the files allow a loss that the scenario does not".to_owned();
+    let remedy = format!("{name} = {text} in the scenario if you intend that");
+    Some(UnusedSetting::overruled(name, &value.place, reason).differing(statement, remedy))
 }
 
 /// Describes a value and its origin, as in `2 (server.properties:4)`.

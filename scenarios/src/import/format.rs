@@ -105,11 +105,6 @@ fn refusal_error(refusal: Refusal, file: &str) -> LoadError {
             "has a setting whose block lacks its heading, or is mixed with another block",
             WHOLE_BLOCK_HELP,
         ),
-        Refusal::BesideDump(line) => (
-            line,
-            "is a property, but the rest of the file is the output of Kafka",
-            "pass the properties and that output as two files",
-        ),
     };
     LoadError::in_file(&format!("{file}:{line}"), message, Some(help.to_owned()))
 }
@@ -118,6 +113,14 @@ fn refusal_error(refusal: Refusal, file: &str) -> LoadError {
 pub(super) fn topic_error(file: &str) -> LoadError {
     let message = "looks like the settings of a topic";
     LoadError::in_file(file, message, Some(TOPIC_HELP.to_owned()))
+}
+
+/// Returns the error for a `file` and a `log` that both describe the same `owner`.
+pub(super) fn file_and_log_error(file: &str, log: &str, owner: &str) -> LoadError {
+    let message = format!("describes {owner}, and so does the log {log}");
+    let help =
+        "pass either the files or the log: files for a planned change, the log for what runs now";
+    LoadError::in_file(file, message, Some(help.to_owned()))
 }
 
 /// Whether a file has the name of a YAML file, or a key whose value is nested on the next line.

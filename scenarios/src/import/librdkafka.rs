@@ -31,7 +31,12 @@ fn bare(entry: &Entry) -> &str {
 
 /// Returns the Java name of a setting, if librdkafka has another name for it.
 pub(super) fn java_name(entry: &Entry) -> Option<&'static str> {
-    let &(_, java) = NAMES.iter().find(|&&(name, _)| name == bare(entry))?;
+    java_name_of(bare(entry))
+}
+
+/// Like [`java_name`], for a name without a prefix.
+pub(super) fn java_name_of(name: &str) -> Option<&'static str> {
+    let &(_, java) = NAMES.iter().find(|&&(synonym, _)| synonym == name)?;
     Some(java)
 }
 

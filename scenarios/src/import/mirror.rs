@@ -13,15 +13,12 @@ use super::clients::Clients;
 use super::java::Entry;
 use super::names::TASKS_MAX;
 use super::value::Value;
-use super::versioned::Owner;
+use super::versioned::MIRROR;
 use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile};
 use crate::kafka::{fixed_default, is_connect_setting, is_setting, is_setting_of};
 use crate::schema::SchemaNode;
-
-/// The reason for a setting that is unused because of its prefix.
-pub(super) const WRONG_PREFIX: &str = "Kafka gives a setting with this prefix to no task of the simulated flow; \
-    a connector or an enabled flow takes `consumer.` and `producer.override.`";
+use crate::unused::UnusedReason;
 
 const FLUSH: &str = "offset.flush.";
 const HEARTBEATS: &str = "emit.heartbeats.enabled";
@@ -42,16 +39,16 @@ struct Flow<'a> {
 
 /// The part of Kafka Connect that reads some settings.
 #[derive(Clone, Copy)]
-pub(super) enum Reader {
+pub(super) enum ConnectPart {
     Worker,
     Connector,
     /// `connect-mirror-maker.sh`, which starts a worker and a connector for each flow.
     MirrorMaker,
 }
 
-impl Reader {
-    /// Guesses the reader from typical names; `None` if the settings are not for Connect.
-    pub(super) fn of(entries: &[Entry], scenario: &ScenarioFile) -> Option<Reader> {
+impl ConnectPart {
+    /// Guesses the part from typical names; `None` if the settings are not for Connect.
+    pub(super) fn of(entries: &[Entry], scenario: &ScenarioFile) -> Option<ConnectPart> {
         let has_prefix = |starts: &[&str]| {
             entries
                 .iter()
@@ -62,7 +59,7 @@ impl Reader {
             .iter()
             .any(|entry| entry.name == "clusters" || entry.name.contains("->"))
         {
-            Some(Reader::MirrorMaker)
+            Some(ConnectPart::MirrorMaker)
         } else if has_prefix(&[
             "connector.class",
             TASKS_MAX,
@@ -70,14 +67,15 @@ impl Reader {
             "source.consumer.",
             "source.cluster.",
         ]) {
-            Some(Reader::Connector)
+            Some(ConnectPart::Connector)
         } else if has_prefix(&["offset.storage.", "key.converter", FLUSH]) {
-            Some(Reader::Worker)
+            Some(ConnectPart::Worker)
         } else {
             // A file with only `consumer.*` names is a connector's if the scenario has no other consumers.
             let only_mirrors_read = scenario.consumers.is_empty() && !scenario.mirrors.is_empty();
             let is_for_consumer = |entry: &Entry| entry.name.starts_with(Mirror::CONSUMER);
-            (only_mirrors_read && entries.iter().all(is_for_consumer)).then_some(Reader::Connector)
+            (only_mirrors_read && entries.iter().all(is_for_consumer))
+                .then_some(ConnectPart::Connector)
         }
     }
 }
@@ -159,23 +157,23 @@ struct Scopes {
 }
 
 impl Scopes {
-    fn of(reader: Reader, flow: Option<Flow<'_>>) -> Self {
-        match (reader, flow) {
-            (Reader::Worker, _) => Scopes {
+    fn of(part: ConnectPart, flow: Option<Flow<'_>>) -> Self {
+        match (part, flow) {
+            (ConnectPart::Worker, _) => Scopes {
                 worker: Some(String::new()),
                 ..Scopes::default()
             },
-            (Reader::Connector, _) => Scopes {
+            (ConnectPart::Connector, _) => Scopes {
                 connector: Some(String::new()),
                 ..Scopes::default()
             },
-            (Reader::MirrorMaker, Some(Flow { source, target })) => Scopes {
+            (ConnectPart::MirrorMaker, Some(Flow { source, target })) => Scopes {
                 all_flows: Some(String::new()),
                 connector: Some(format!("{source}->{target}.")),
                 source_cluster: Some(format!("{source}.")),
                 worker: Some(format!("{target}.")),
             },
-            (Reader::MirrorMaker, None) => Scopes::default(),
+            (ConnectPart::MirrorMaker, None) => Scopes::default(),
         }
     }
 }
@@ -206,8 +204,8 @@ impl Route {
 
 /// Returns all routes, with `None` for those that the reader lacks. The index of a route is its *rank*, and a
 /// higher rank takes precedence (`MirrorMakerConfig`, `MirrorConnectorConfig`, `Worker`).
-fn routes(reader: Reader, flow: Option<Flow<'_>>) -> [Option<Route>; 10] {
-    let scopes = Scopes::of(reader, flow);
+fn routes(part: ConnectPart, flow: Option<Flow<'_>>) -> [Option<Route>; 10] {
+    let scopes = Scopes::of(part, flow);
     let route = |scope: &Option<String>, name: &str, key_prefix: &'static str| {
         Some(Route {
             name_prefix: scope.clone()? + name,
@@ -243,7 +241,7 @@ fn with_prefix(name: &str, known: &str) -> String {
 pub(super) fn add_connect(
     clients: &mut Clients,
     account: &mut Account,
-    reader: Reader,
+    part: ConnectPart,
     entries: &[Entry],
     file: &str,
     scenario: &ScenarioFile,
@@ -267,7 +265,7 @@ pub(super) fn add_connect(
     let mut used = 0;
     for mirror in mirrors {
         let flow = flow_for(mirror, &flows);
-        for (rank, route) in routes(reader, flow).into_iter().enumerate() {
+        for (rank, route) in routes(part, flow).into_iter().enumerate() {
             let Some(route) = route else { continue };
             clients.add_file(format!("mirror.{}.{}", mirror.name, route.key_prefix), file);
             for entry in last.values() {
@@ -288,7 +286,7 @@ pub(super) fn add_connect(
                     used += 1;
                 } else {
                     let default = fixed_default(route.client(), &key[route.key_prefix.len()..]);
-                    used += account.check_default(Owner::Mirrors, &key, value, default, &place);
+                    used += account.check_default(MIRROR, &key, value, default, &place);
                     account.not_simulated.insert(key);
                 }
                 handled.insert(name);
@@ -314,7 +312,7 @@ pub(super) fn add_connect(
     }
     let other_routes: Vec<Route> = other_flows
         .into_iter()
-        .flat_map(|flow| routes(reader, Some(flow)))
+        .flat_map(|flow| routes(part, Some(flow)))
         .flatten()
         .collect();
 
@@ -370,21 +368,22 @@ fn add_other(
                     .trim_end_matches("ConnectorClientConfigOverridePolicy")
                     .ends_with("All") =>
         {
-            account.note_unused(known, place, "only the policy All is simulated");
+            let reason = UnusedReason::Overruled("only the policy All is simulated".into());
+            account.note_unused(known, place, reason);
         }
         // The admin client shares names with the other clients, but is not simulated.
         Some(known) if !is_simulated(known) || name.ends_with(&format!("admin.{known}")) => {
             account.not_simulated.insert(known.to_owned());
             if has_mirror {
                 let default = fixed_default("connect", known);
-                return account.check_default(Owner::Mirrors, known, value, default, place);
+                return account.check_default(MIRROR, known, value, default, place);
             }
         }
         // The setting is simulated, but no route has brought it to a mirror.
         Some(known) => {
             let name = with_prefix(name, known);
             if has_mirror {
-                account.note_unused(&name, place, WRONG_PREFIX);
+                account.note_unused(&name, place, UnusedReason::ConnectPrefix);
             }
             account.not_applicable.insert(name);
         }

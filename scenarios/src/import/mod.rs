@@ -9,8 +9,8 @@
 //! A file contains either Java properties ([`java`]) or a [`dump`]: settings that Kafka has logged at startup, or that
 //! `kafka-configs --describe` has printed.
 //!
-//! These files contain passwords. So no text of a file is shown or stored, except the name of a known setting, and the
-//! value of a simulated setting if that value is a number or an accepted word.
+//! These files contain passwords. So no text of a file is shown or written, except the name of a known setting, and the
+//! value of a simulated setting if that value is a number or an accepted word. Other values stay in memory.
 
 mod account;
 mod clients;
@@ -20,6 +20,7 @@ mod defaults;
 mod dump;
 mod export;
 mod format;
+mod gaps;
 mod java;
 mod librdkafka;
 mod mirror;
@@ -31,10 +32,11 @@ mod resolve;
 mod value;
 mod versioned;
 
+use std::iter::zip;
 use std::path::PathBuf;
 
-pub(crate) use cluster::{VERSION, profile_names};
-pub(crate) use compare::{Holder, ROLE_NAMES, Simulated, WrittenValue};
+pub(crate) use cluster::profile_names;
+pub(crate) use compare::{Holder, Simulated, WrittenValue};
 pub(crate) use defaults::{broker_defaults, has_value};
 pub(crate) use dump::is_dump;
 use format::KindCheck;
@@ -49,7 +51,7 @@ use value::{Value, layers_for, property_layer};
 use crate::diagnostic::LoadError;
 use crate::kafka::FACTOR;
 use crate::layer::Layer;
-use crate::unused::UnusedSetting;
+use crate::unused::{UnusedReason, UnusedSetting};
 
 /// A value that the files give to the scenario.
 #[derive(Clone, Debug)]
@@ -69,6 +71,8 @@ pub(crate) struct Properties {
     applied: Vec<Applied>,
     /// The overrides that select the version and the library of the clients.
     client_layers: Vec<Layer>,
+    /// The losses that only the files allow, each with the overrides that allow it.
+    allowed_losses: Vec<(UnusedSetting, Vec<Layer>)>,
 }
 
 impl Properties {
@@ -98,9 +102,7 @@ impl Properties {
             let layers = layer.into_iter().collect();
             applied.push(Applied { value, layers });
         }
-        let voters = files
-            .controllers
-            .place_voters(tables, brokers, &mut files.account);
+        let voters = quorum::place_voters(&files.nodes, tables, brokers, &mut files.account);
         for value in of_clients.into_iter().chain(voters) {
             let layers = layers_for(&value.name, &value.text, &value.place, tables);
             applied.push(Applied { value, layers });
@@ -114,7 +116,24 @@ impl Properties {
             client_layers: files.clients.library_layers(tables),
             files,
             applied,
+            allowed_losses: Vec::new(),
         })
+    }
+
+    /// Records each loss that a scenario allows only `with_files`. A built-in scenario gets a note instead.
+    pub(crate) fn find_allowed_losses<S: Simulated>(&mut self, own: &S, with_files: &S) {
+        let clusters = zip(own.clusters(), with_files.clusters()).collect_vec();
+        for Applied { value, layers } in &self.applied {
+            let Some(loss) = compare::allowed_loss(value, &clusters) else {
+                continue;
+            };
+            if !own.is_from_library() {
+                self.allowed_losses.push((loss, layers.clone()));
+            } else if !value.is_default {
+                let note = format!("{}: {}", loss.place, loss.reason);
+                self.files.account.warnings.push(note);
+            }
+        }
     }
 
     /// Returns the overrides that apply the settings to the scenario.
@@ -156,7 +175,19 @@ impl Properties {
             .iter()
             .map(|applied| &applied.value)
             .collect_vec();
-        compare::unused_settings(&self.files, &simulated, cells)
+        let mut unused = compare::unused_settings(&self.files, &simulated, cells);
+
+        // A varied key replaces the files' value. A default can take effect without an override.
+        for (loss, layers) in &self.allowed_losses {
+            let is_applied = |layer| cells.iter().any(|cell| cell.applies(layer));
+            let is_new = unused
+                .iter()
+                .all(|other| other.name != loss.name || other.difference.is_none());
+            if is_new && (layers.is_empty() || layers.iter().any(is_applied)) {
+                unused.push(loss.clone());
+            }
+        }
+        unused
     }
 
     /// Returns a sentence about what the files cannot prove for a `cell`; `None` if there is nothing to say.
@@ -196,8 +227,9 @@ impl Properties {
         let controllers = self.files.cluster.other_controllers(profiles);
         let warnings = account.warnings.iter().cloned();
         warnings
-            .chain(controllers.map(|(_, unused)| unused.reason))
+            .chain(controllers.map(|(_, unused)| unused.reason.to_string()))
             .chain(account.summary(used.count(), overridden.collect()))
+            .chain(account.unknown_names_note())
             .map(|note| format!("--properties: {note}"))
             .collect()
     }
@@ -210,7 +242,8 @@ impl Properties {
     /// Whether a setting comes from a file that fits both a broker and a client.
     pub(crate) fn is_ambiguous(&self, name: &str) -> bool {
         let mut misplaced = self.files.account.misplaced.iter();
-        misplaced.any(|(unused, _)| unused.name == name && unused.reason == read::AMBIGUOUS)
+        misplaced
+            .any(|(unused, _)| unused.name == name && unused.reason == UnusedReason::AmbiguousFile)
     }
 
     /// Whether the setting at `place` is a client's, and has no prefix such as `producer.`.

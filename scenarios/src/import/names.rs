@@ -2,6 +2,7 @@
 //!
 //! The *owner* of a setting is the component that has it: `broker`, `topic`, `producer` or `consumer`.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use itertools::Itertools;
@@ -14,12 +15,21 @@ use crate::kafka::{
     split_client,
 };
 use crate::schema::SchemaNode;
-use crate::suggest::has_same_words;
 
 pub(super) const TASKS_MAX: &str = "tasks.max";
 
-/// The maximum edit distance at which a name counts as a typo. A higher limit would also match unrelated names.
-const TYPO_EDITS_MAX: usize = 2;
+/// The prefix of the variables of Bitnami's image.
+const CFG_PREFIX: &str = "KAFKA_CFG_";
+
+/// The settings that Bitnami's image also reads without `CFG_`, besides those of listeners.
+const EITHER_PREFIX: [&str; 6] = [
+    "broker.id",
+    "controller.quorum.bootstrap.servers",
+    "controller.quorum.voters",
+    "node.id",
+    "process.roles",
+    "zookeeper.connect",
+];
 
 /// The name prefixes of the settings that affect data loss and availability.
 const REPLICATION_PREFIXES: [&str; 14] = [
@@ -143,27 +153,54 @@ pub(super) fn is_topic_file(entries: &[Entry]) -> bool {
         && known().any(|entry| !has_other_owner(&entry.name))
 }
 
-pub(super) fn is_typo_of(name: &str, known: &str) -> bool {
-    let has_few_edits = name.len().abs_diff(known.len()) <= TYPO_EDITS_MAX
-        && strsim::osa_distance(name, known) <= TYPO_EDITS_MAX;
-    has_few_edits || has_same_words(name, known)
-}
-
-/// Converts a container's environment variable to a setting name, and drops a `listener.name.NAME.` prefix. For
-/// example, `KAFKA_CFG_NODE_ID` becomes `node.id`.
+/// Converts a container's environment variable to a setting name. For example, `KAFKA_CFG_NODE_ID` becomes `node.id`.
 pub(super) fn setting_name(name: &str) -> String {
     let variable = name
-        .strip_prefix("KAFKA_CFG_")
+        .strip_prefix(CFG_PREFIX)
         .or(name.strip_prefix("KAFKA_"));
-    let name = variable.map_or(name.to_owned(), |variable| {
+    variable.map_or(name.to_owned(), |variable| {
         variable.to_lowercase().replace('_', ".")
-    });
+    })
+}
+
+/// Drops the prefix `listener.name.NAME.` of a setting that applies to one listener.
+pub(super) fn without_listener(name: &str) -> &str {
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| {
         rest.match_indices('.')
             .map(|(dot, _)| &rest[dot + 1..])
             .find(|ending| is_setting(ending) && !is_settings_key(ending))
     });
-    of_listener.unwrap_or(&name).to_owned()
+    of_listener.unwrap_or(name)
+}
+
+/// Returns the variables that a container may ignore, because its file has both `KAFKA_*` and `KAFKA_CFG_*`.
+///
+/// Bitnami's image reads the second kind, and the others read the first (`KafkaDockerWrapper`). So the rarer kind is
+/// probably a mistake. With equal numbers, either can be.
+pub(super) fn with_rarer_prefix(entries: &[Entry]) -> Vec<Entry> {
+    let has_cfg = |entry: &Entry| entry.name.starts_with(CFG_PREFIX);
+    let works_in_both = |entry: &Entry| {
+        let name = setting_name(&entry.name);
+        let is_twin = |other: &Entry| {
+            has_cfg(other) != has_cfg(entry)
+                && other.value == entry.value
+                && setting_name(&other.name) == name
+        };
+        name.contains("listener")
+            || EITHER_PREFIX.contains(&name.as_str())
+            || entries.iter().any(is_twin)
+    };
+
+    let variables = entries
+        .iter()
+        .filter(|entry| entry.name.starts_with("KAFKA_"));
+    let deciding = variables.filter(|entry| is_known_entry(entry) && !works_in_both(entry));
+    let (with_cfg, without): (Vec<_>, Vec<_>) = deciding.cloned().partition(has_cfg);
+    match with_cfg.len().cmp(&without.len()) {
+        Ordering::Less => with_cfg,
+        Ordering::Greater => without,
+        Ordering::Equal => [with_cfg, without].concat(),
+    }
 }
 
 /// Whether a scenario's `[settings]` table, which configures the brokers, accepts a key of this name.
@@ -173,7 +210,7 @@ pub(super) fn is_settings_key(name: &str) -> bool {
 
 /// Whether an entry is a known setting under Kafka's name, librdkafka's name, or as a `KAFKA_*` environment variable.
 pub(super) fn is_known_entry(entry: &Entry) -> bool {
-    is_known(&setting_name(&entry.name)) || librdkafka::java_name(entry).is_some()
+    is_known(without_listener(&setting_name(&entry.name))) || librdkafka::java_name(entry).is_some()
 }
 
 /// Whether `name` is a Kafka setting or a key of a scenario's `[settings]` table. A client setting may have the prefix

@@ -2,8 +2,8 @@
 //!
 //! Files with the same id belong to one node. A file without an id is one of these:
 //!
-//! - A *template* has `process.roles` or `zookeeper.connect`. It applies to every node with its roles. Several
-//!   templates with the same roles are a node each.
+//! - A *template* has `process.roles` or `zookeeper.connect`. It completes each node whose files have neither. If there
+//!   is no such node, or if several templates fit, each template is a node of its own.
 //! - A *shared* file has neither, and applies to every node.
 
 use std::collections::BTreeMap;
@@ -11,33 +11,85 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 
 use super::dump::{DumpKind, Section};
-use super::format::TOPIC_HELP;
-use super::java::Source;
+use super::format::{TOPIC_HELP, file_and_log_error};
+use super::java::{Entry, Source};
 use super::names::{is_node_setting, is_settings_key};
-use super::quorum::ROLES;
 use super::value::Value;
 use crate::diagnostic::LoadError;
-use crate::kafka::{BROKER, TOPIC, fixed_default, is_setting_of};
+use crate::kafka::{BROKER, Readers, TOPIC, fixed_default, is_setting_of};
 
-/// The value of `process.roles`. A broker with ZooKeeper has both roles, because it can become the controller.
+pub(super) const ROLES: &str = "process.roles";
+pub(super) const VOTERS: &str = "controller.quorum.voters";
+pub(super) const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
+pub(super) const RACK: &str = "broker.rack";
+
+/// A normalised value, and where a file states it.
+#[derive(Clone, Debug)]
+pub(super) struct Stated<T> {
+    pub value: T,
+    /// `FILE:LINE`.
+    pub place: String,
+    source: Source,
+}
+
+impl<T: Clone + PartialEq> Stated<T> {
+    fn new(value: T, entry: &Entry, file: &str) -> Self {
+        Stated {
+            value,
+            place: entry.place(file),
+            source: entry.source,
+        }
+    }
+
+    /// Returns the value in force among those of one node. `what` names it in the error if two files disagree.
+    fn agreed<'a>(
+        values: impl Iterator<Item = &'a Self>,
+        what: &str,
+    ) -> Result<Option<Self>, LoadError>
+    where
+        T: 'a,
+    {
+        let in_force = values.max_set_by_key(|stated| stated.source);
+        if let Some(other) = in_force
+            .iter()
+            .find(|other| other.value != in_force[0].value)
+        {
+            let message = format!("gives a node {what} than {}", in_force[0].place);
+            let help = "give each node its own node.id".to_owned();
+            return Err(LoadError::in_file(&other.place, message, Some(help)));
+        }
+        Ok(in_force.first().copied().cloned())
+    }
+}
+
+/// The value of `process.roles`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Roles {
     Broker,
     Controller,
     Both,
+    /// A broker with ZooKeeper has both roles, because it can become the controller.
+    WithZooKeeper,
 }
 
 impl Roles {
-    /// Returns the roles that a section declares.
-    fn of(section: &Section) -> Option<Self> {
-        let roles = section.value(ROLES).unwrap_or_default();
-        let zookeeper = section.value("zookeeper.connect").unwrap_or_default();
-        match (roles.contains("broker"), roles.contains("controller")) {
-            (true, true) => Some(Roles::Both),
-            (true, false) => Some(Roles::Broker),
-            (false, true) => Some(Roles::Controller),
-            (false, false) => (!zookeeper.is_empty()).then_some(Roles::Both),
-        }
+    /// Returns the roles that a section declares, and the entry that declares them.
+    ///
+    /// A node with `process.roles` uses KRaft (`KafkaConfig.requiresZookeeper` in Kafka 3.9).
+    pub(super) fn of(section: &Section) -> Option<(Self, &Entry)> {
+        let given = |name| section.entry(name).filter(|entry| !entry.value.is_empty());
+        let entry = given(ROLES).or(given("zookeeper.connect"))?;
+        let roles = match (
+            entry.value.contains("broker"),
+            entry.value.contains("controller"),
+        ) {
+            _ if entry.name != ROLES => Roles::WithZooKeeper,
+            (true, true) => Roles::Both,
+            (true, false) => Roles::Broker,
+            (false, true) => Roles::Controller,
+            (false, false) => return None,
+        };
+        Some((roles, entry))
     }
 
     pub(super) fn has_broker(self) -> bool {
@@ -47,28 +99,82 @@ impl Roles {
     pub(super) fn has_controller(self) -> bool {
         self != Roles::Broker
     }
+
+    /// Whether a node with these roles is one of the `readers` of a setting.
+    pub(super) fn is_among(self, readers: Readers) -> bool {
+        match readers {
+            Readers::Brokers | Readers::NoFile => self.has_broker(),
+            Readers::Controllers => self.has_controller(),
+            Readers::Both => true,
+        }
+    }
+}
+
+/// The place of a node in its cluster, as far as its files state it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Layout {
+    pub roles: Option<Stated<Roles>>,
+    /// The id of each voter, in ascending order. Bootstrap servers have no ids.
+    pub voters: Option<Stated<Vec<Option<i32>>>>,
+    /// This text may be a secret.
+    pub rack: Option<Stated<String>>,
+}
+
+impl Layout {
+    fn of(section: &Section, file: &str) -> Self {
+        let entry_with = |name, mark| {
+            section
+                .entry(name)
+                .filter(|entry| entry.value.contains(mark))
+        };
+
+        // A voter is `ID@HOST:PORT`. A single bootstrap server may be a name for all voters, so it does not count.
+        let id_of = |voter: &str| voter.split_once('@')?.0.trim().parse().ok();
+        let voters = entry_with(VOTERS, '@')
+            .or(entry_with(BOOTSTRAP, ','))
+            .map(|entry| {
+                let ids = entry.value.split_terminator(',').map(id_of).sorted();
+                Stated::new(ids.collect(), entry, file)
+            });
+
+        // A placeholder stands for another rack on each node.
+        let is_rack = |entry: &&Entry| !entry.value.is_empty() && !entry.value.contains('$');
+        let rack = section.entry(RACK).filter(is_rack);
+        Layout {
+            roles: Roles::of(section).map(|(roles, entry)| Stated::new(roles, entry, file)),
+            voters,
+            rack: rack.map(|entry| Stated::new(entry.value.clone(), entry, file)),
+        }
+    }
+
+    fn join(files: &[&NodeFile]) -> Result<Self, LoadError> {
+        let layouts = || files.iter().map(|file| &file.layout);
+        Ok(Layout {
+            roles: Stated::agreed(layouts().flat_map(|layout| &layout.roles), "other roles")?,
+            voters: Stated::agreed(layouts().flat_map(|layout| &layout.voters), "other voters")?,
+            rack: Stated::agreed(layouts().flat_map(|layout| &layout.rack), "another rack")?,
+        })
+    }
 }
 
 /// The settings of brokers or controllers in one [`Section`] of a file.
 #[derive(Clone, Debug)]
 pub(super) struct NodeFile {
     path: String,
-    pub id: Option<i32>,
-    roles: Option<Roles>,
-    /// Whether it lists only dynamic values, so that it lacks no other setting.
-    is_dynamic: bool,
-    /// Whether it lists all dynamic defaults of the cluster.
-    has_cluster_defaults: bool,
+    id: Option<i32>,
+    layout: Layout,
+    /// `None` for a properties file.
+    kind: Option<DumpKind>,
     /// The settings that are simulated, or that have a fixed default.
     pub values: Vec<Value>,
 }
 
 impl NodeFile {
     /// Starts the file for a section. It has only the settings that a log shows as not set.
-    pub(super) fn new(section: &Section, path: &str) -> Self {
-        let kind = section.dump.as_ref().map(|dump| dump.kind);
-        let is_dynamic = matches!(kind, Some(DumpKind::Dynamic | DumpKind::ClusterDefaults));
-
+    ///
+    /// # Errors
+    /// If the section has two ids.
+    pub(super) fn new(section: &Section, path: &str) -> Result<Self, LoadError> {
         // `kafka-configs` also prints `null` for a setting that only has a synonym.
         let unset = section
             .dump
@@ -82,14 +188,35 @@ impl NodeFile {
             ..Value::of(entry, path)
         });
 
-        NodeFile {
+        Ok(NodeFile {
             path: path.to_owned(),
-            id: section.node_id(),
-            roles: Roles::of(section),
-            is_dynamic,
-            has_cluster_defaults: kind == Some(DumpKind::ClusterDefaults),
+            id: node_id(section, path)?,
+            layout: Layout::of(section, path),
+            kind: section.dump.as_ref().map(|dump| dump.kind),
             values: values.collect(),
-        }
+        })
+    }
+
+    /// Whether it states an id, roles, voters or a rack.
+    pub(super) fn places_node(&self) -> bool {
+        let Layout {
+            roles,
+            voters,
+            rack,
+        } = &self.layout;
+        self.id.is_some() || roles.is_some() || voters.is_some() || rack.is_some()
+    }
+
+    fn roles(&self) -> Option<Roles> {
+        Some(self.layout.roles.as_ref()?.value)
+    }
+
+    /// Whether it lists only dynamic values, so that it lacks no other setting.
+    fn is_dynamic(&self) -> bool {
+        matches!(
+            self.kind,
+            Some(DumpKind::Dynamic | DumpKind::ClusterDefaults)
+        )
     }
 
     fn has_own_dynamic_value(&self) -> bool {
@@ -99,12 +226,41 @@ impl NodeFile {
     }
 }
 
+/// Returns the id of the broker or controller that a section is about, if it says that.
+///
+/// # Errors
+/// If it has two ids, as in the concatenated files of several nodes.
+fn node_id(section: &Section, path: &str) -> Result<Option<i32>, LoadError> {
+    let entries = section.entries.iter();
+    let with_id = entries.filter(|entry| ["node.id", "broker.id"].contains(&entry.name.as_str()));
+    // An id of -1 means that the other name has it, or that Kafka generates one.
+    let ids =
+        with_id.filter_map(|entry| Some((entry.value.parse().ok().filter(|&id| id >= 0)?, entry)));
+    let mut distinct = ids.unique_by(|&(id, _)| id);
+
+    let first = distinct.next().map(|(id, _)| id);
+    if let Some((_, second)) = distinct.next() {
+        let help = "put the settings of each node into a file of its own".to_owned();
+        return Err(LoadError::in_file(
+            &second.place(path),
+            "has the id of a second node",
+            Some(help),
+        ));
+    }
+    Ok(section.dump.as_ref().and_then(|dump| dump.broker).or(first))
+}
+
 /// A broker, a controller, or both.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
     /// A name for messages, such as `node 1`.
     pub label: String,
+    pub id: Option<i32>,
+    /// The roles in `layout`, or else the assumed ones.
     pub roles: Roles,
+    pub layout: Layout,
+    /// Whether it has a log. Then a missing setting is unknown, and not Kafka's default.
+    pub has_log: bool,
     /// The first file or log that describes the node; `None` if only its dynamic values are known.
     pub file: Option<String>,
     /// The values from all sources, except for the cluster's dynamic defaults.
@@ -115,41 +271,39 @@ impl Node {
     /// Joins the files of one node.
     ///
     /// # Errors
-    /// If two files give it different roles, or different values for a setting.
+    /// If two files disagree, or if it has both a file and a log.
     fn of(id: Option<i32>, files: &[&NodeFile]) -> Result<Self, LoadError> {
-        let declaring = files.iter().filter(|file| file.roles.is_some());
-        if let Some((first, second)) = declaring
-            .dedup_by(|first, second| first.roles == second.roles)
-            .next_tuple()
-        {
-            let message = format!("gives a node other roles than {}", first.path);
-            let help = "give each node its own node.id".to_owned();
-            return Err(LoadError::in_file(&second.path, message, Some(help)));
+        let label = match (id, files.first()) {
+            (Some(id), _) => format!("node {id}"),
+            (None, Some(file)) => format!("the node of {}", file.path),
+            (None, None) => "another broker".to_owned(),
+        };
+        let of_kind = |kind| files.iter().find(|file| file.kind == kind);
+        let log = of_kind(Some(DumpKind::Logged));
+        if let Some((file, log)) = of_kind(None).zip(log) {
+            return Err(file_and_log_error(&file.path, &log.path, &label));
         }
 
+        let layout = Layout::join(files)?;
         let values = files
             .iter()
             .flat_map(|file| file.values.clone())
             .collect_vec();
         check_agreement(&values)?;
 
-        let described = files.iter().find(|file| !file.is_dynamic);
-        let roles = match described {
-            Some(_) => files
-                .iter()
-                .find_map(|file| file.roles)
-                .unwrap_or(Roles::Both),
+        let described = files.iter().find(|file| !file.is_dynamic());
+        let roles = match (&layout.roles, described) {
+            (Some(roles), _) => roles.value,
+            (None, Some(_)) => Roles::Both,
             // `kafka-configs` lists only brokers.
-            None => Roles::Broker,
-        };
-        let label = match (id, files.first()) {
-            (Some(id), _) => format!("node {id}"),
-            (None, Some(file)) => format!("the node of {}", file.path),
-            (None, None) => "another broker".to_owned(),
+            (None, None) => Roles::Broker,
         };
         Ok(Node {
             label,
+            id,
             roles,
+            layout,
+            has_log: log.is_some(),
             file: described.map(|file| file.path.clone()),
             values,
         })
@@ -170,6 +324,7 @@ impl Node {
         self.values
             .extend(other.values.iter().filter(|value| !is_own(value)).cloned());
         self.roles = other.roles;
+        self.has_log = other.has_log;
         self.file.clone_from(&other.file);
     }
 }
@@ -183,6 +338,8 @@ pub(super) struct Nodes {
     pub cluster_defaults: Vec<Value>,
     /// A file that lists all of those defaults.
     pub defaults_file: Option<String>,
+    /// Whether a file without an id can describe any controller.
+    pub has_file_for_any_controller: bool,
 }
 
 impl Nodes {
@@ -200,7 +357,14 @@ impl Nodes {
             cluster_defaults.extend(file.values.extract_if(.., is_for_cluster));
         }
         check_agreement(&cluster_defaults)?;
-        let defaults_file = files.iter().find(|file| file.has_cluster_defaults);
+        let defaults_file = files
+            .iter()
+            .find(|file| file.kind == Some(DumpKind::ClusterDefaults));
+        let fits_any_controller = |file: &NodeFile| {
+            file.id.is_none()
+                && !file.is_dynamic()
+                && file.roles().is_none_or(Roles::has_controller)
+        };
 
         let groups = group_by_node(&files);
         let mut list: Vec<Node> = groups
@@ -228,6 +392,7 @@ impl Nodes {
             list,
             cluster_defaults,
             defaults_file: defaults_file.map(|file| file.path.clone()),
+            has_file_for_any_controller: files.iter().any(fits_any_controller),
         })
     }
 
@@ -248,46 +413,43 @@ fn group_by_node(files: &[NodeFile]) -> Vec<(Option<i32>, Vec<&NodeFile>)> {
     let mut shared = Vec::new();
     let mut unnamed = Vec::new();
     for file in files {
-        match (file.id, file.roles) {
+        match (file.id, file.roles()) {
             (Some(id), _) => by_id.entry(id).or_default().push(file),
             (None, Some(_)) => templates.push(file),
-            (None, None) if file.is_dynamic && file.values.is_empty() => {}
+            (None, None) if file.is_dynamic() && file.values.is_empty() => {}
             (None, None) if file.has_own_dynamic_value() => unnamed.push((None, vec![file])),
             (None, None) => shared.push(file),
         }
     }
 
-    let is_described = |files: &[&NodeFile]| files.iter().any(|file| !file.is_dynamic);
+    let is_described = |files: &[&NodeFile]| files.iter().any(|file| !file.is_dynamic());
     let mut groups = by_id
         .into_iter()
         .map(|(id, files)| (Some(id), files))
         .collect_vec();
     groups.append(&mut unnamed);
-    for &template in &templates {
-        let is_alone = templates
-            .iter()
-            .filter(|other| other.roles == template.roles)
-            .count()
-            == 1;
-        // Among several templates, the file of a node without roles adds to the brokers' template.
-        let is_for_any_node = templates.len() == 1 || template.roles.is_some_and(Roles::has_broker);
-        let fits = |files: &[&NodeFile]| match files.iter().find_map(|file| file.roles) {
-            None => is_for_any_node && is_described(files),
-            roles => roles == template.roles,
-        };
 
-        let mut is_applied = false;
-        for (_, files) in groups
-            .iter_mut()
-            .filter(|(_, files)| is_alone && fits(files))
-        {
+    // Among several templates, the file of a node without roles adds to the brokers' template.
+    let for_brokers = templates
+        .iter()
+        .positions(|file| file.roles().is_some_and(Roles::has_broker));
+    let completing = if templates.len() == 1 {
+        Some(0)
+    } else {
+        for_brokers.exactly_one().ok()
+    };
+    let lacks_roles = |files: &[&NodeFile]| {
+        is_described(files) && files.iter().all(|file| file.roles().is_none())
+    };
+    if let Some(index) = completing
+        && groups.iter().any(|(_, files)| lacks_roles(files))
+    {
+        let template = templates.remove(index);
+        for (_, files) in groups.iter_mut().filter(|(_, files)| lacks_roles(files)) {
             files.push(template);
-            is_applied = true;
-        }
-        if !is_applied {
-            groups.push((None, vec![template]));
         }
     }
+    groups.extend(templates.into_iter().map(|template| (None, vec![template])));
 
     if !shared.is_empty() && !groups.iter().any(|(_, files)| is_described(files)) {
         groups.push((None, std::mem::take(&mut shared)));

@@ -16,33 +16,30 @@ use super::clients::{Clients, DEFAULT_RANK};
 use super::cluster::StatedCluster;
 use super::dump::{Dump, DumpKind, Section};
 use super::format::{KindCheck, read_sections, topic_error};
+use super::gaps::LoggedBlock;
 use super::java::{Entry, Source};
-use super::mirror::{self, Reader};
+use super::mirror::{self, ConnectPart};
 use super::names::{
     ambiguous_entries, file_owners, is_known, is_known_entry, is_node_setting, is_settings_key,
-    is_topic_file, owners_and_name, setting_name, table_names,
+    is_topic_file, owners_and_name, setting_name, table_names, with_rarer_prefix, without_listener,
 };
 use super::nodes::{NodeFile, Nodes};
-use super::quorum::Controllers;
 use super::value::{Value, layers_for};
-use super::versioned::Owner;
 use super::{defaults, librdkafka};
 use crate::diagnostic::LoadError;
 use crate::file::{ClientLibrary, ScenarioFile};
 use crate::kafka::{
-    BROKER, CLIENTS, FACTOR, MIN_ISR, fixed_default, is_not_simulated, is_setting_of,
+    BROKER, CLIENTS, FACTOR, MIN_ISR, can_change_result, fixed_default, is_not_simulated,
+    is_setting_of,
 };
 use crate::schema::SchemaNode;
-use crate::unused::UnusedSetting;
+use crate::unused::{UnusedReason, UnusedSetting};
 
 /// A file with any of these settings belongs to a broker, even if it also has settings of Connect or librdkafka.
 const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.roles"];
 
-// The reasons why a setting is unused.
-const HIDDEN: &str = "Kafka has hidden its value";
-const OWN_PREFIX: &str = "a client ignores this prefix in its own file; remove the prefix";
-pub(super) const AMBIGUOUS: &str = "the file fits both a broker and a client, and only the brokers got it; \
-    add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
+/// Only Kafka Streams has this setting. It passes settings such as `producer.acks` to its clients.
+const STREAMS_MARK: &str = "application.id";
 
 /// The content of all files.
 #[derive(Clone, Debug, Default)]
@@ -50,7 +47,7 @@ pub(super) struct Files {
     pub nodes: Nodes,
     pub clients: Clients,
     pub cluster: StatedCluster,
-    pub controllers: Controllers,
+    pub logged_blocks: Vec<LoggedBlock>,
     pub account: Account,
 }
 
@@ -58,7 +55,7 @@ pub(super) struct Files {
 ///
 /// # Errors
 /// If a file cannot be read, is damaged, has a topic's settings or an invalid value, or has no setting that `scenario`
-/// uses. Also if two files of one node disagree.
+/// uses. Also if two files of one node disagree, or if a node or a kind of client has both a file and a log.
 pub(super) fn read(
     paths: &[PathBuf],
     check_kind: KindCheck,
@@ -66,58 +63,71 @@ pub(super) fn read(
     profiles: &[Profile],
     broker_count: usize,
 ) -> Result<Files, LoadError> {
-    let mut reader = FileReader {
+    let mut parsed = Vec::new();
+    for path in paths {
+        parsed.push((read_sections(path, check_kind)?, path.display().to_string()));
+    }
+    // Where only the first of several values can be simulated, it must not depend on the order of the options.
+    parsed.sort_by_cached_key(|(sections, _)| {
+        let entries = sections.iter().flat_map(|section| &section.entries);
+        entries
+            .map(|entry| (entry.name.clone(), entry.value.clone()))
+            .collect_vec()
+    });
+
+    let mut collector = Collector {
         scenario,
         profiles,
         node_files: Vec::new(),
-        clients: Clients::default(),
-        cluster: StatedCluster::default(),
-        controllers: Controllers::default(),
-        account: Account::default(),
+        files: Files::default(),
     };
-    for path in paths {
-        let sections = read_sections(path, check_kind)?;
-        reader.add_file(sections, &path.display().to_string())?;
+    for (sections, file) in parsed {
+        collector.add_file(sections, &file)?;
     }
 
-    Ok(Files {
-        nodes: Nodes::assemble(reader.node_files, broker_count)?,
-        clients: reader.clients,
-        cluster: reader.cluster,
-        controllers: reader.controllers,
-        account: reader.account,
-    })
+    let mut files = collector.files;
+    files.clients.check_files_or_log()?;
+    files.nodes = Nodes::assemble(collector.node_files, broker_count)?;
+    files.cluster.add_nodes(&files.nodes);
+    Ok(files)
 }
 
 /// Collects [`Files`]. The nodes are known only after the last file.
-struct FileReader<'a> {
+struct Collector<'a> {
     scenario: &'a ScenarioFile,
     profiles: &'a [Profile],
     node_files: Vec<NodeFile>,
-    clients: Clients,
-    cluster: StatedCluster,
-    controllers: Controllers,
-    account: Account,
+    files: Files,
 }
 
-impl FileReader<'_> {
+impl Collector<'_> {
     fn add_file(&mut self, sections: Vec<Section>, file: &str) -> Result<(), LoadError> {
-        let earlier_unused_count = self.account.unused.len();
+        let earlier_unused_count = self.files.account.unused.len();
         let mut used = 0;
-        let mut entries = Vec::new();
+        let has_known_setting = sections.iter().any(|section| {
+            let is_for_connect = ConnectPart::of(&section.entries, self.scenario).is_some();
+            section.dump.is_some() || is_for_connect || section.entries.iter().any(is_known_entry)
+        });
         for mut section in sections {
             used += match section.dump.clone() {
                 Some(dump) => self.add_dump(&mut section, &dump, file)?,
                 None => self.add_written(&mut section, file)?,
             };
-            entries.append(&mut section.entries);
         }
         if used > 0 {
             return Ok(());
         }
 
-        let help = spelling_help(&self.account.unused[earlier_unused_count..])
-            .unwrap_or_else(|| self.help_for_unused_file(&entries).to_owned());
+        let unused = &self.files.account.unused[earlier_unused_count..];
+        let other_help = match unused.first() {
+            Some(setting) => setting.reason.to_string(),
+            None if has_known_setting => {
+                "its settings are not simulated, or are for a kind of client that the scenario lacks; leave the file out".into()
+            }
+            None => "--properties reads lines such as min.insync.replicas=2 or KAFKA_MIN_INSYNC_REPLICAS=2. \
+                If a command has written the file, check the names in that command".into(),
+        };
+        let help = spelling_help(unused).unwrap_or(other_help);
         let message = "has no setting that isrlab uses";
         Err(LoadError::in_file(file, message, Some(help)))
     }
@@ -125,8 +135,9 @@ impl FileReader<'_> {
     /// Adds the settings of a properties file.
     fn add_written(&mut self, section: &mut Section, file: &str) -> Result<usize, LoadError> {
         let entries = &mut section.entries;
-        let has_release = self.cluster.take_release(entries, file);
+        let has_release = self.files.cluster.take_release(entries, file);
         check_one_spelling(entries, file)?;
+        self.remove_rarer_prefix(entries, file);
         for entry in ambiguous_entries(entries, self.scenario) {
             self.add_ambiguous(entry, file);
         }
@@ -134,10 +145,10 @@ impl FileReader<'_> {
         let is_broker = entries
             .iter()
             .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
-        let used = match Reader::of(entries, self.scenario).filter(|_| !is_broker) {
-            Some(reader) => {
-                let (clients, account) = (&mut self.clients, &mut self.account);
-                mirror::add_connect(clients, account, reader, entries, file, self.scenario)?
+        let used = match ConnectPart::of(entries, self.scenario).filter(|_| !is_broker) {
+            Some(part) => {
+                let (clients, account) = (&mut self.files.clients, &mut self.files.account);
+                mirror::add_connect(clients, account, part, entries, file, self.scenario)?
             }
             None if is_topic_file(entries) => return Err(topic_error(file)),
             None => {
@@ -151,16 +162,41 @@ impl FileReader<'_> {
         Ok(used + usize::from(has_release))
     }
 
-    /// Removes and reports a setting such as `producer.acks`, if the other settings show that the file is a producer's.
+    /// Removes the variables that the container probably ignores, and reports those that matter.
+    fn remove_rarer_prefix(&mut self, entries: &mut Vec<Entry>, file: &str) {
+        for ignored in with_rarer_prefix(entries) {
+            entries.retain(|entry| entry.line != ignored.line);
+            let name = setting_name(&ignored.name);
+            if can_change_result(&name) {
+                self.files.account.note_unused(
+                    &name,
+                    &ignored.place(file),
+                    UnusedReason::RarerPrefix,
+                );
+            }
+            self.files.account.not_applicable.insert(name);
+        }
+    }
+
+    /// Removes and reports a setting such as `producer.acks`, if the other settings show that a producer reads the file.
     fn remove_prefixed(&mut self, entries: &mut Vec<Entry>, file: &str) {
+        if entries.iter().any(|entry| entry.name == STREAMS_MARK) {
+            return;
+        }
+
         let owners = file_owners(entries);
         let has_own_prefix = |entry: &mut Entry| {
             let (readers, name) = owners_and_name(entry, &owners, self.scenario);
-            name != entry.name && readers == owners
+            name != entry.name
+                && can_change_result(name)
+                && readers.iter().any(|reader| owners.contains(reader))
         };
         for entry in entries.extract_if(.., has_own_prefix) {
-            self.account
-                .note_unused(&entry.name, &entry.place(file), OWN_PREFIX);
+            self.files.account.note_unused(
+                &entry.name,
+                &entry.place(file),
+                UnusedReason::ClientPrefix,
+            );
         }
     }
 
@@ -175,11 +211,15 @@ impl FileReader<'_> {
             layers_for(&format!("{client}.{name}"), value, &place, self.scenario)
         });
 
-        let unused = UnusedSetting::new(name, &place, AMBIGUOUS);
-        self.account.misplaced.push((unused, layers.collect()));
-        self.account
+        let unused = UnusedSetting::new(name, &place, UnusedReason::AmbiguousFile);
+        self.files
+            .account
             .warnings
-            .push(format!("{place}: {name}: {AMBIGUOUS}"));
+            .push(format!("{place}: {name}: {}", unused.reason));
+        self.files
+            .account
+            .misplaced
+            .push((unused, layers.collect()));
     }
 
     /// Adds the settings that Kafka has printed for one node or client.
@@ -193,16 +233,7 @@ impl FileReader<'_> {
             return Err(topic_error(file));
         }
 
-        // Without a heading such as `ProducerConfig values:`, the user may have written these lines by hand. So check
-        // their names for typos, as in a properties file.
-        let Some(owner) = dump.owner else {
-            let owners = file_owners(&section.entries);
-            defaults::mark_defaults(section, owners[0], self.profiles);
-            defaults::correct_overruled_defaults(section);
-            self.add_release(section, owners[0], file);
-            return self.add_entries(section, &owners, file);
-        };
-
+        let owner = dump.owner;
         // Kafka prints only settings that it knows. So an unknown name comes from a vendor's build, and is not a typo.
         let has_owner = owner == BROKER || !table_names(self.scenario, owner).is_empty();
         let is_read = |name: &str| {
@@ -213,9 +244,9 @@ impl FileReader<'_> {
             .extract_if(.., |entry| !is_read(&entry.name))
         {
             if is_known(&entry.name) {
-                self.account.not_applicable.insert(entry.name);
+                self.files.account.not_applicable.insert(entry.name);
             } else {
-                self.account.foreign_count += 1;
+                self.files.account.foreign_count += 1;
             }
         }
         if !has_owner {
@@ -226,24 +257,35 @@ impl FileReader<'_> {
             let name = &entry.name;
             let matters = !is_not_simulated(name) || fixed_default(owner, name).is_some();
             if is_read(name) && matters {
-                self.account.note_unused(name, &entry.place(file), HIDDEN);
+                self.files
+                    .account
+                    .note_unused(name, &entry.place(file), UnusedReason::Hidden);
             }
+        }
+
+        if dump.kind == DumpKind::Logged {
+            self.files
+                .logged_blocks
+                .push(LoggedBlock::new(section, dump, file));
+        }
+        if owner != BROKER {
+            self.files.clients.logs.insert(owner, file.to_owned());
         }
 
         defaults::mark_defaults(section, owner, self.profiles);
         defaults::correct_overruled_defaults(section);
         self.add_release(section, owner, file);
         if let Some((elr, line)) = dump.elr {
-            self.cluster.add_elr(elr, format!("{file}:{line}"));
+            self.files.cluster.add_elr(elr, format!("{file}:{line}"));
         }
 
         if dump.omits_clients {
             let reading = format!("{file}: the settings of clients in a broker's log are left out");
-            self.account.readings.push(reading);
+            self.files.account.readings.push(reading);
         }
         for entry in &section.entries {
             if entry.source == Source::DynamicForBroker && is_settings_key(&entry.name) {
-                self.account.readings.push(format!(
+                self.files.account.readings.push(format!(
                     "{}: {} is set for one broker, but the simulated brokers share their settings",
                     entry.place(file),
                     entry.name
@@ -264,9 +306,13 @@ impl FileReader<'_> {
             let logged = section.dump.as_ref().and_then(|dump| dump.release.as_ref());
             match (known, logged) {
                 (Some((release, line)), _) => self
+                    .files
                     .cluster
                     .add_version(Some(release), format!("{file}:{line}")),
-                (None, Some((_, line))) => self.cluster.add_version(None, format!("{file}:{line}")),
+                (None, Some((_, line))) => self
+                    .files
+                    .cluster
+                    .add_version(None, format!("{file}:{line}")),
                 (None, None) => {}
             }
             return;
@@ -281,10 +327,11 @@ impl FileReader<'_> {
             && is_java
         {
             let place = format!("{file}:{line}");
-            self.account
+            self.files
+                .account
                 .readings
                 .push(format!("{place}: client {release} is simulated"));
-            self.clients.releases.insert(owner, (release, place));
+            self.files.clients.releases.insert(owner, (release, place));
         }
     }
 
@@ -300,31 +347,10 @@ impl FileReader<'_> {
 
         let is_librdkafka_producer = librdkafka::translate(entries);
         if is_librdkafka_producer {
-            self.clients.librdkafka_file = Some(file.to_owned());
-            self.account.readings.push(format!(
+            self.files.clients.librdkafka_file = Some(file.to_owned());
+            self.files.account.readings.push(format!(
                 "{file}: the names are librdkafka's, so its producer is simulated"
             ));
-        }
-    }
-
-    /// Returns the help text for the error that a file has no setting that isrlab uses.
-    fn help_for_unused_file(&self, entries: &[Entry]) -> &'static str {
-        if self
-            .account
-            .unused
-            .iter()
-            .any(|unused| unused.reason == mirror::WRONG_PREFIX)
-        {
-            return mirror::WRONG_PREFIX;
-        }
-
-        let has_known_setting = entries.iter().any(is_known_entry)
-            || !self.account.not_simulated.is_empty()
-            || !self.account.not_applicable.is_empty();
-        if has_known_setting {
-            "its settings are not simulated, or are for a kind of client that the scenario lacks; leave the file out"
-        } else {
-            "--properties reads lines such as min.insync.replicas=2 or KAFKA_MIN_INSYNC_REPLICAS=2"
         }
     }
 
@@ -344,37 +370,48 @@ impl FileReader<'_> {
             .collect();
 
         let mut used = 0;
-        let mut node = NodeFile::new(section, file);
+        let mut node = NodeFile::new(section, file)?;
         for entry in entries {
             let winner = last[entry.name.as_str()];
             if !std::ptr::eq(winner, entry) && winner.source == entry.source {
                 continue;
             }
 
-            if is_known(&entry.name) {
-                used += self.add_known(entry, owners, &mut node, file)?;
+            // A listener's own value does not replace the broker's, so both are checked.
+            let name = without_listener(&entry.name).to_owned();
+            if is_known(&name) {
+                let entry = Entry {
+                    name,
+                    ..entry.clone()
+                };
+                used += self.add_known(&entry, owners, &mut node, file)?;
             } else {
-                self.account.add_unknown(&entry.name, &entry.place(file));
+                self.files
+                    .account
+                    .add_unknown(&entry.name, &entry.place(file));
             }
         }
 
         for client in owners.iter().filter(|owner| CLIENTS.contains(owner)) {
             // A file with only addresses and serialisers still shows that the client has the defaults.
-            self.clients.add_file(format!("{client}."), file);
+            if section.dump.is_none() {
+                self.files.clients.add_file(format!("{client}."), file);
+            }
             used += table_names(self.scenario, client).len().min(1);
         }
 
         // A file with only names such as `producer.acks` describes no node.
-        let has_node_setting = last.keys().any(|name| is_node_setting(name));
+        let has_node_setting = last
+            .keys()
+            .any(|name| is_node_setting(without_listener(name)));
         if owners == [BROKER] && (has_node_setting || entries.is_empty()) {
-            let describes_controllers = self.controllers.add_node(&last, file);
-            let describes_cluster = self.cluster.add_node(node.id, &last, file);
-            used += usize::from(describes_controllers || describes_cluster || node.id.is_some());
+            let has_protocol = self.files.cluster.add_protocol(section, file);
+            used += usize::from(has_protocol || node.places_node());
             self.node_files.push(node);
         } else {
             // Kafka ignores a setting of groups or a feature level in a client's file too.
             for value in node.values {
-                self.account.add_ignored(&value, self.scenario);
+                self.files.account.add_ignored(&value, self.scenario);
             }
         }
         Ok(used)
@@ -391,27 +428,30 @@ impl FileReader<'_> {
         let place = entry.place(file);
         let (owners, name) = owners_and_name(entry, file_owners, self.scenario);
         if owners.is_empty() {
-            self.account.not_applicable.insert(entry.name.clone());
-            return Ok(self.account.add_misplaced(entry, &place, self.scenario));
+            self.files.account.not_applicable.insert(entry.name.clone());
+            return Ok(self
+                .files
+                .account
+                .add_misplaced(entry, &place, self.scenario));
         }
 
         let mut used = 0;
         let mut is_simulated = false;
         for owner in owners {
             let is_for_nodes = owner == BROKER && is_node_setting(name);
-            if owner != BROKER {
-                self.clients.add_file(format!("{owner}."), file);
+            if owner != BROKER && entry.source == Source::Written {
+                self.files.clients.add_file(format!("{owner}."), file);
             }
 
             if let Some(value) = self.simulated_value(owner, name, entry, file)? {
-                self.account.simulated.insert(value.name.clone());
+                self.files.account.simulated.insert(value.name.clone());
                 if is_for_nodes {
                     node.values.push(value);
                 } else {
-                    self.clients.values.push((DEFAULT_RANK, value));
+                    self.files.clients.values.push((DEFAULT_RANK, value));
                 }
                 if owner != BROKER && name == entry.name && entry.source == Source::Written {
-                    self.clients.unprefixed.insert(place.clone());
+                    self.files.clients.unprefixed.insert(place.clone());
                 }
                 is_simulated = true;
                 used += 1;
@@ -420,17 +460,14 @@ impl FileReader<'_> {
                 used += 1;
             } else if !entry.is_default {
                 let default = self.default_of(owner, name);
-                used += self.account.check_default(
-                    Owner::named(owner),
-                    name,
-                    &entry.value,
-                    default,
-                    &place,
-                );
+                used +=
+                    self.files
+                        .account
+                        .check_default(owner, name, &entry.value, default, &place);
             }
         }
         if !is_simulated {
-            self.account.not_simulated.insert(name.to_owned());
+            self.files.account.not_simulated.insert(name.to_owned());
         }
         Ok(used)
     }
@@ -473,7 +510,7 @@ impl FileReader<'_> {
 
     /// Whether all producers use librdkafka.
     fn is_librdkafka(&self) -> bool {
-        self.clients.librdkafka_file.is_some()
+        self.files.clients.librdkafka_file.is_some()
             || self
                 .scenario
                 .producers

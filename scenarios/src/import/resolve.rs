@@ -1,7 +1,7 @@
 //! The second step: resolves each setting on the nodes or clients that read it.
 //!
-//! A node's value is the first of: its dynamic value, the cluster's dynamic default, the last block of its log, its
-//! file, and Kafka's default. The output of `kafka-configs --all` counts as a newer log. That is the order of [`Source`].
+//! A node's value is the first of: its dynamic value, the cluster's dynamic default, its file or the last block of its
+//! log, and Kafka's default. The output of `kafka-configs --all` precedes a file or a log. That is the order of [`Source`].
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,6 @@ use super::defaults::broker_defaults;
 use super::java::Source;
 use super::nodes::{Node, Nodes, Roles};
 use super::value::Value;
-use super::versioned::Owner;
 use crate::diagnostic::LoadError;
 use crate::kafka::{BROKER, FACTOR, MIN_ISR, Readers, fixed_default};
 
@@ -26,6 +25,16 @@ const STORES_MIN_ISR: KafkaVersion = KafkaVersion::new(4, 0);
 /// The first version in which a broker without its own `default.replication.factor` leaves an automatically created
 /// topic to the controller's (`AutoTopicCreationManager`).
 const FORWARDS_FACTOR: KafkaVersion = KafkaVersion::new(4, 3);
+
+/// The settings that give one time in different units, each with its unit in milliseconds. The first that is set counts.
+const TIME_SYNONYMS: [&[(&str, i64)]; 2] = [
+    &[
+        ("log.retention.ms", 1),
+        ("log.retention.minutes", 60_000),
+        ("log.retention.hours", 3_600_000),
+    ],
+    &[("log.roll.ms", 1), ("log.roll.hours", 3_600_000)],
+];
 
 /// How `min.insync.replicas` is known. With the ELR, Kafka stores it once as the cluster's dynamic default, and then
 /// ignores it in all files.
@@ -107,18 +116,38 @@ impl<'a> Resolver<'a> {
         let first = values.first().map(|(_, value)| value);
         let value = first.or(cluster_default(self.nodes, name)).cloned();
 
-        let other = values
-            .iter()
-            .find(|(_, other)| first.is_some_and(|first| self.text(first) != self.text(other)));
+        let differs = |(node, value): &&(&Node, Value)| {
+            let (first_node, first) = &values[0];
+            let is_same_time = self
+                .time_ms(first_node, name)
+                .is_some_and(|time| self.time_ms(node, name) == Some(time));
+            self.text(first) != self.text(value) && !is_same_time
+        };
+        let other = values.iter().find(differs);
         let conflict = match other {
             Some(other) => Some(Conflict::Disagreement([values[0].clone(), other.clone()])),
-            None => self.value_not_in_force(name, readers, value.as_ref()),
+            None => self.value_not_in_force(name, readers, value.as_ref(), &values),
         };
         InForce {
             readers,
             value,
             conflict,
         }
+    }
+
+    /// Returns the time that a node gets from the settings with the same meaning as `name`; `None` if there are none.
+    fn time_ms(&self, node: &Node, name: &str) -> Option<i64> {
+        let synonyms = TIME_SYNONYMS
+            .iter()
+            .find(|synonyms| synonyms.iter().any(|(other, _)| *other == name))?;
+        synonyms.iter().find_map(|&(synonym, unit_ms)| {
+            let number: i64 = self
+                .text(&value_of(self.nodes, node, synonym))
+                .parse()
+                .ok()?;
+            // Each negative value means no limit.
+            Some(number.saturating_mul(unit_ms).max(-1))
+        })
     }
 
     fn readers(&self, name: &str) -> Readers {
@@ -137,7 +166,11 @@ impl<'a> Resolver<'a> {
 
     /// Returns each reader of a setting with its value, unless the files say nothing about that reader.
     fn values_of_readers(&self, name: &str, readers: Readers) -> Vec<(&'a Node, Value)> {
-        let nodes = self.nodes.list.iter().filter(|node| reads(node, readers));
+        let nodes = self
+            .nodes
+            .list
+            .iter()
+            .filter(|node| node.roles.is_among(readers));
         let mut values = nodes
             .map(|node| (node, value_of(self.nodes, node, name)))
             .collect_vec();
@@ -147,7 +180,7 @@ impl<'a> Resolver<'a> {
             .iter()
             .any(|(_, value)| value.source == Source::DynamicForBroker);
         values.retain(|(node, value)| {
-            let can_lack = node.file.is_some() && readers != Readers::NoFile;
+            let can_lack = node.file.is_some() && !node.has_log && readers != Readers::NoFile;
             value.source != Source::Absent || can_lack || has_own_dynamic
         });
 
@@ -161,11 +194,13 @@ impl<'a> Resolver<'a> {
     }
 
     /// Finds a value that someone has given to a node, and that differs from the one `in_force` with a possible effect.
+    /// The readers are `agreeing` on their values, although those can have different units.
     fn value_not_in_force(
         &self,
         name: &str,
         readers: Readers,
         in_force: Option<&Value>,
+        agreeing: &[(&Node, Value)],
     ) -> Option<Conflict<'a>> {
         let is_dynamic = in_force.is_some_and(|value| value.source.is_dynamic())
             || (name == MIN_ISR && self.min_isr == MinIsr::Stored);
@@ -176,7 +211,10 @@ impl<'a> Resolver<'a> {
             let [given_number, number] =
                 [given, in_force].map(|value| self.text(value).parse::<i64>().ok());
             let is_lowered = name == MIN_ISR && number < given_number;
-            self.text(given) == self.text(in_force) || (is_dynamic && !is_lowered)
+            let is_agreed = agreeing
+                .iter()
+                .any(|(_, value)| value.place == given.place && value.source == given.source);
+            is_agreed || self.text(given) == self.text(in_force) || (is_dynamic && !is_lowered)
         };
 
         // A controller keeps no topics, and has its own threads and sockets.
@@ -184,7 +222,7 @@ impl<'a> Resolver<'a> {
         let nodes = nodes.filter(|node| node.roles.has_broker() || readers != Readers::Brokers);
         for node in nodes {
             // A log shows what a reader has, or had. For another node, it reveals a line in its file.
-            let is_on_reader = reads(node, readers) && readers != Readers::NoFile;
+            let is_on_reader = node.roles.is_among(readers) && readers != Readers::NoFile;
             let is_in_file = |value: &Value| {
                 matches!(value.source, Source::Written | Source::Described) || !is_on_reader
             };
@@ -224,14 +262,6 @@ fn stored_min_isr(nodes: &Nodes) -> MinIsr<'_> {
     }
 }
 
-fn reads(node: &Node, readers: Readers) -> bool {
-    match readers {
-        Readers::Brokers | Readers::NoFile => node.roles.has_broker(),
-        Readers::Controllers => node.roles.has_controller(),
-        Readers::Both => true,
-    }
-}
-
 fn cluster_default<'a>(nodes: &'a Nodes, name: &str) -> Option<&'a Value> {
     nodes
         .cluster_defaults
@@ -268,13 +298,7 @@ pub(super) fn check_fixed_settings(nodes: &Nodes, account: &mut Account) {
         name, text, place, ..
     } in values
     {
-        account.check_default(
-            Owner::Brokers,
-            name,
-            text,
-            fixed_default(BROKER, name),
-            place,
-        );
+        account.check_default(BROKER, name, text, fixed_default(BROKER, name), place);
     }
 }
 
@@ -302,8 +326,7 @@ pub(super) fn client_values(
             account.warnings.push(note);
         }
 
-        // A value that someone has written is more than a default in a log.
-        if (*rank, !value.is_default) > (earlier_rank, !earlier.is_default) {
+        if *rank > earlier_rank {
             winners.insert(&value.name, (*rank, value));
         }
     }

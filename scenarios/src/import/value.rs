@@ -120,6 +120,12 @@ pub(super) fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<
         schema.choices()
     };
     if !words.is_empty() {
+        // Kafka logs `acks=all` as -1.
+        let value = if key.ends_with("acks") && value == "-1" {
+            "all"
+        } else {
+            value
+        };
         let word = words.iter().find(|word| word.eq_ignore_ascii_case(value));
         return word.map(|&word| word.to_owned());
     }

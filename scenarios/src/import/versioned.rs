@@ -1,7 +1,8 @@
 //! Settings that are not simulated, and whose default depends on the version of Kafka.
 //!
-//! There are two: the message format of brokers, and the recovery strategy of clients. The version is not yet
-//! known when a file is read. So a [`VersionedSetting`] is stored then, and is later compared with each cluster.
+//! There are three: the message format of brokers, their timeout for a connection to ZooKeeper, and the recovery strategy
+//! of clients. The version is not yet known when a file is read. So a [`VersionedSetting`] is stored then, and is later
+//! compared with each cluster.
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::client::ClientRules;
@@ -12,10 +13,10 @@ use isrlab_sim::spec::ClusterSpec;
 use super::dump::Section;
 use super::names::is_default;
 use crate::file::Mirror;
-use crate::unused::UnusedSetting;
+use crate::unused::{UnusedReason, UnusedSetting};
 
-/// The reason why such a setting, or any other with a fixed default, is unused.
-pub(super) const DIFFERS: &str = "it is not simulated, and differs from its default";
+/// The owner of the settings of all mirrors' clients. Those have the same version.
+pub(super) const MIRROR: &str = "mirror";
 
 /// Stands for a default that depends on the version, in `fixed_settings.txt`.
 pub(super) const BY_VERSION: &str = "*";
@@ -35,6 +36,8 @@ const FORMAT_2: &str = "0.11*|1.*|2.*|3.*";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SettingKind {
     MessageFormat,
+    /// Its default is `zookeeper.session.timeout.ms`.
+    ConnectionTimeout,
     RecoveryStrategy,
 }
 
@@ -47,16 +50,9 @@ impl SettingKind {
             .unwrap_or(name);
         match bare_name {
             "log.message.format.version" | "message.format.version" => Some(Self::MessageFormat),
+            "zookeeper.connection.timeout.ms" => Some(Self::ConnectionTimeout),
             "metadata.recovery.strategy" => Some(Self::RecoveryStrategy),
             _ => None,
-        }
-    }
-
-    /// Returns each value that is the default in some version.
-    fn defaults(self) -> &'static [&'static str] {
-        match self {
-            Self::MessageFormat => &[FORMAT_0, FORMAT_1, FORMAT_2],
-            Self::RecoveryStrategy => &[NO_RECOVERY, REBOOTSTRAP],
         }
     }
 
@@ -64,54 +60,34 @@ impl SettingKind {
     fn default_text(self) -> &'static str {
         match self {
             Self::MessageFormat => "the broker's own version",
+            Self::ConnectionTimeout => "the session timeout",
             Self::RecoveryStrategy => "rebootstrap; none before client 4.0",
         }
     }
 }
 
-/// The nodes that read a setting.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Owner {
-    Brokers,
-    Producers,
-    Consumers,
-    /// The clients of all mirrors. They have the same version.
-    Mirrors,
-}
+/// Returns the rules of each client of a cluster that is a `producer`, a `consumer` or a [`MIRROR`], as `owner` says.
+pub(super) fn client_rules(owner: &str, spec: &ClusterSpec) -> Vec<ClientRules> {
+    // The clients of mirrors come last, so the indices of the first mirror's clients count the others.
+    let (producer_count, consumer_count) = match spec.lag.mirrors.first() {
+        Some(mirror) => (mirror.producer as usize, mirror.consumer as usize),
+        None => (spec.producers.len(), spec.consumers.len()),
+    };
 
-impl Owner {
-    /// Returns the owner of a section of `fixed_settings.txt`, other than a mirror.
-    pub(super) fn named(name: &str) -> Self {
-        match name {
-            "producer" => Owner::Producers,
-            "consumer" => Owner::Consumers,
-            _ => Owner::Brokers,
-        }
-    }
-
-    /// Returns the rules of each of these clients in a cluster. The list is empty for brokers.
-    fn client_rules(self, spec: &ClusterSpec) -> Vec<ClientRules> {
-        // The clients of mirrors come last, so the indices of the first mirror's clients count the others.
-        let (producer_count, consumer_count) = match spec.lag.mirrors.first() {
-            Some(mirror) => (mirror.producer as usize, mirror.consumer as usize),
-            None => (spec.producers.len(), spec.consumers.len()),
-        };
-
-        let of_producers = spec
-            .producers
-            .iter()
-            .map(|producer| producer.settings.rules);
-        // A `ClientProfile` keeps the rules of its version with the producer's settings, also for a consumer.
-        let of_consumers = spec
-            .consumers
-            .iter()
-            .map(|consumer| consumer.client.producer.rules);
-        match self {
-            Owner::Brokers => Vec::new(),
-            Owner::Producers => of_producers.take(producer_count).collect(),
-            Owner::Consumers => of_consumers.take(consumer_count).collect(),
-            Owner::Mirrors => of_producers.skip(producer_count).collect(),
-        }
+    let of_producers = spec
+        .producers
+        .iter()
+        .map(|producer| producer.settings.rules);
+    // A `ClientProfile` keeps the rules of its version with the producer's settings, also for a consumer.
+    let of_consumers = spec
+        .consumers
+        .iter()
+        .map(|consumer| consumer.client.producer.rules);
+    match owner {
+        "producer" => of_producers.take(producer_count).collect(),
+        "consumer" => of_consumers.take(consumer_count).collect(),
+        MIRROR => of_producers.skip(producer_count).collect(),
+        _ => Vec::new(),
     }
 }
 
@@ -142,6 +118,8 @@ pub(super) fn is_own_default(
         Some(SettingKind::MessageFormat) => {
             message_format(Profile::latest(version, None).timestamp_rules)
         }
+        // Kafka prints `null` unless someone has set it.
+        Some(SettingKind::ConnectionTimeout) => return false,
         // KIP-1102 changed the default, and also added this setting.
         _ if dump.value(REBOOTSTRAP_TRIGGER).is_some() => REBOOTSTRAP,
         _ => NO_RECOVERY,
@@ -153,10 +131,9 @@ pub(super) fn is_own_default(
 #[derive(Clone, Debug)]
 pub(super) struct VersionedSetting {
     kind: SettingKind,
-    owner: Owner,
-    /// The default of some version that equals the user's value. The value itself is not kept.
-    /// `None` if no version has that default, so that it differs in every cluster.
-    matching_default: Option<&'static str>,
+    owner: String,
+    /// This text may be a secret.
+    value: String,
     /// The report for a cluster that simulates another value.
     report: UnusedSetting,
 }
@@ -166,25 +143,33 @@ impl VersionedSetting {
     ///
     /// # Panics
     /// If `name` has no [`SettingKind`]. A test checks that each setting with the default [`BY_VERSION`] has one.
-    pub(super) fn new(owner: Owner, name: &str, value: &str, place: &str) -> Self {
+    pub(super) fn new(owner: &str, name: &str, value: &str, place: &str) -> Self {
         let kind = SettingKind::named(name).expect("each versioned setting has a kind");
-        let mut defaults = kind.defaults().iter().copied();
-        let reason = format!("{DIFFERS} ({})", kind.default_text());
+        let reason = UnusedReason::NotSimulated(kind.default_text());
         VersionedSetting {
             kind,
-            owner,
-            matching_default: defaults.find(|default| is_default(default, value)),
-            report: UnusedSetting::new(name, place, &reason),
+            owner: owner.to_owned(),
+            value: value.to_owned(),
+            report: UnusedSetting::new(name, place, reason),
         }
     }
 
     /// Reports the setting if the cluster simulates another value for one of its owners.
     pub(super) fn unused_in(&self, spec: &ClusterSpec) -> Option<UnusedSetting> {
-        let differs = |simulated: &'static str| Some(simulated) != self.matching_default;
+        let differs = |simulated: &str| !is_default(simulated, &self.value);
         let is_unused = match self.kind {
             SettingKind::MessageFormat => differs(message_format(spec.profile.timestamp_rules)),
+            SettingKind::ConnectionTimeout => {
+                // The sample file of each version spells out its default.
+                let settings = [&spec.replication, &spec.profile.defaults];
+                let timeouts = settings.map(|settings| settings.zookeeper_session_timeout);
+                let mut texts = timeouts
+                    .iter()
+                    .map(|timeout| timeout.as_millis().to_string());
+                spec.profile.controller.has_zookeeper() && texts.all(|text| differs(&text))
+            }
             SettingKind::RecoveryStrategy => {
-                let clients = self.owner.client_rules(spec);
+                let clients = client_rules(&self.owner, spec);
                 clients.into_iter().map(recovery_strategy).any(differs)
             }
         };
@@ -194,7 +179,7 @@ impl VersionedSetting {
 
 #[cfg(test)]
 mod tests {
-    use super::SettingKind::{MessageFormat, RecoveryStrategy};
+    use super::SettingKind::{ConnectionTimeout, MessageFormat, RecoveryStrategy};
     use super::*;
 
     #[test]
@@ -208,6 +193,7 @@ mod tests {
             kinds.into_iter().collect::<Vec<_>>(),
             [
                 ("log.message.format.version", Some(MessageFormat)),
+                ("zookeeper.connection.timeout.ms", Some(ConnectionTimeout)),
                 ("message.format.version", Some(MessageFormat)),
                 ("metadata.recovery.strategy", Some(RecoveryStrategy)),
             ]

@@ -125,14 +125,14 @@ fn the_files_of_a_worker_and_a_connector_are_read_in_any_order() {
 fn names_and_values_of_librdkafka_are_translated() {
     for (text, expected) in [
         (
-            "acks=1\nmessage.max.bytes=5000",
-            "acks=1 max.request.size=5000",
+            "acks=all\nmessage.max.bytes=5000",
+            "acks=all max.request.size=5000",
         ),
         (
-            "acks=1\nsocket.timeout.ms=9000",
-            "acks=1 socket.timeout.ms=9000",
+            "acks=all\nsocket.timeout.ms=9000",
+            "acks=all socket.timeout.ms=9000",
         ),
-        ("acks=1\nsasl.password=hunter2", "acks=1"),
+        ("acks=all\nsasl.password=hunter2", "acks=all"),
         (
             "message.timeout.ms=0\nsocket.send.buffer.bytes=0",
             "delivery.timeout.ms=2147483647 send.buffer.bytes=-1",
@@ -154,9 +154,9 @@ fn names_and_values_of_librdkafka_are_translated() {
         "auto.offset.reset=earliest retry.backoff.ms=9",
     );
     let unused = check(
-        &["acks=1\nbatch.num.messages=5"],
+        &["acks=all\nbatch.num.messages=5"],
         "producer.p",
-        "acks=1 client.library=librdkafka",
+        "acks=all client.library=librdkafka",
     );
     assert_eq!(unused, ["batch.num.messages"]);
     // Brokers have this name too, and the Java producer ignores it.
@@ -166,9 +166,9 @@ fn names_and_values_of_librdkafka_are_translated() {
         "message.max.bytes=5000",
     );
     check(
-        &["acks=1\nkey.serializer=a\nmessage.max.bytes=5000"],
+        &["acks=all\nkey.serializer=a\nmessage.max.bytes=5000"],
         "producer.p",
-        "acks=1",
+        "acks=all",
     );
 }
 
@@ -269,7 +269,7 @@ fn a_unit_is_refused_as_in_kafka() {
 }
 
 #[test]
-fn ignored_lines_are_all_listed_and_told_from_used_ones() {
+fn ignored_lines_are_all_counted_and_told_from_used_ones() {
     let others: String = (3..=20).map(|line| format!("plugin{line}=1\n")).collect();
     let scenario = read(&format!(
         "min.insync.replicas=1\nmin.insync.replica=1\n{others}"
@@ -279,7 +279,11 @@ fn ignored_lines_are_all_listed_and_told_from_used_ones() {
         scenario.unused_settings(&[])[0].label(),
         "meant as min.insync.replicas"
     );
-    assert!(scenario.notes(&[]).concat().contains(":20"));
+    let notes = scenario.notes(&[]).concat();
+    assert!(
+        notes.contains("1 of 20 settings") && notes.contains(":2 (did you mean"),
+        "{notes}"
+    );
 }
 
 fn unused(text: &str) -> Vec<String> {
@@ -292,13 +296,13 @@ fn a_setting_that_is_not_simulated_must_have_the_default_of_its_owner() {
     let idle = "connections.max.idle.ms";
     for (start, name, default, other) in [
         ("node.id=1\n", idle, "600000", "540000"),
-        ("acks=1\n", idle, "540000", "600000"),
-        ("request.required.acks=1\n", idle, "0", "540000"),
+        ("acks=all\n", idle, "540000", "600000"),
+        ("request.required.acks=all\n", idle, "0", "540000"),
         ("", "producer.override.reconnect.backoff.ms", "50", "9"),
         ("", "transactional.id", "", "a"),
         // Only the producer simulates it.
         (
-            "acks=1\ngroup.id=a\n",
+            "acks=all\ngroup.id=a\n",
             "retry.backoff.max.ms",
             "1000",
             "900",

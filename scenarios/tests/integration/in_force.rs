@@ -4,6 +4,8 @@
 
 use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, Scenario};
 use itertools::Itertools;
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
 
 const COMBINED: &str = "process.roles=broker,controller node.id=1 controller.quorum.voters=1@a:1";
 const BROKER: &str = "process.roles=broker node.id=1";
@@ -67,13 +69,15 @@ fn apply(scenario: Scenario, texts: &[String], set: &str) -> Result<Scenario, Lo
 }
 
 /// Returns the simulated `min.insync.replicas`, followed by the name of each difference or unused setting.
+/// The logs of these tests have only a few lines, so their gaps are left out.
 fn result(scenario: &Scenario) -> String {
     let cluster = scenario.cluster_spec(&scenario.selected()[0]).unwrap();
     let minimum = cluster.effective_min_isrs().next().unwrap();
     let names = scenario
         .unused_settings(&[])
         .into_iter()
-        .map(|unused| unused.name);
+        .map(|unused| unused.name)
+        .filter(|name| name != "partial-log");
     [minimum.to_string()].into_iter().chain(names).join(" ")
 }
 
@@ -177,7 +181,10 @@ fn with_the_elr_the_stored_minimum_is_in_force() {
             true,
         ),
         (
-            vec![file(BROKER, two), log(BROKER, one)],
+            vec![
+                file(BROKER, two),
+                log("process.roles=broker node.id=2", one),
+            ],
             "1 controllers min.insync.replicas",
             true,
         ),
@@ -239,10 +246,6 @@ fn without_the_elr_each_leader_has_its_own_minimum() {
         ),
         (vec![file(COMBINED, ""), own_line], "1 min.insync.replicas"),
         (vec![file(COMBINED, two), dump("", "")], "2"),
-        (
-            vec![file(COMBINED, "min.insync.replicas=1"), log(COMBINED, two)],
-            "2 min.insync.replicas",
-        ),
     ] {
         let scenario = check(NO_ELR, &texts, expected);
         assert_eq!(scenario.settings_caveat(&[]), None);
@@ -387,7 +390,10 @@ fn a_file_without_an_id_applies_to_the_nodes_of_its_roles() {
             ],
             "2",
         ),
-        (vec![file(reversed, two), file(COMBINED, "")], "2"),
+        (
+            vec![file(reversed, two), file(COMBINED, "")],
+            "1 min.insync.replicas",
+        ),
         (
             vec![file("process.roles=broker", two), file("node.id=1", "")],
             "2 controllers",
@@ -411,28 +417,23 @@ fn a_file_without_an_id_applies_to_the_nodes_of_its_roles() {
         file("zookeeper.connect=z:1", two),
         file("zookeeper.connect=z:1", ""),
     ];
-    check("compare = 'kafka-2.8'", &zookeeper, "2 min.insync.replicas");
+    check("compare = 'kafka-2.8'", &zookeeper, "1 min.insync.replicas");
 }
 
 #[test]
 fn two_files_of_one_node_or_client_must_agree() {
     let [one, two] = ["min.insync.replicas=1", "min.insync.replicas=2"];
-    check_error(&[file(two, ""), file(one, "")], "is 1, and 2 in");
-    check_error(&[log(BROKER, two), log(BROKER, one)], "is 1, and 2 in");
-    check_error(&[dump("", two), dump("", one)], "is 1, and 2 in");
+    check_error(&[file(two, ""), file(one, "")], "is 2, and 1 in");
+    check_error(&[log(BROKER, two), log(BROKER, one)], "is 2, and 1 in");
+    check_error(&[dump("", two), dump("", one)], "is 2, and 1 in");
     check_error(&[file(BROKER, ""), file(COMBINED, "")], "other roles");
     check_error(&[file(one, "KAFKA_MIN_INSYNC_REPLICAS=2")], "mixes");
-    check_error(&[file("acks=1", ""), file("acks=0", "")], "is 0, and 1 in");
+    check_error(&[file("acks=1", ""), file("acks=0", "")], "is 1, and 0 in");
 }
 
 #[test]
 fn a_log_shows_that_a_setting_is_not_set() {
     let unset = log(COMBINED, "log.retention.ms=null");
-    check(
-        "",
-        &[file(COMBINED, "log.retention.ms=5"), unset.clone()],
-        "1 log.retention.ms",
-    );
     let scenario = check("settings.log.retention.ms = 5", &[unset], "1");
     assert!(
         !scenario
@@ -531,10 +532,6 @@ fn a_damaged_dump_is_an_error() {
             "lacks its heading",
         ),
         (
-            format!("  min.insync.replicas=1\n{start}{rest}"),
-            "is a property",
-        ),
-        (
             start.replace("\n\t", "#012#011") + "INFO started\n",
             "cut off",
         ),
@@ -551,11 +548,7 @@ fn a_damaged_dump_is_an_error() {
         ),
         (
             format!("broker.session.timeout.ms=18000\n{}", dump("", "")),
-            "is a property",
-        ),
-        (
-            format!("broker.session.timeout.ms=18000\n{start}{rest}"),
-            "is a property",
+            "a form that isrlab does not read",
         ),
         (
             "[2026-11-02 08:00:01,100] INFO Kafka version: 4.4.0\n".to_owned(),
@@ -576,7 +569,7 @@ fn a_whole_block_is_read_among_other_lines() {
         whole.clone(),
         format!("{start}{minimum}INFO started\n"),
         // Strimzi prints the properties before it starts Kafka.
-        format!("min.insync.replicas=3\nbroker.rack=${{RACK}}\n{whole}"),
+        format!("min.insync.replicas=2\nbroker.rack=${{RACK}}\n{whole}"),
         // journald removes the tabs.
         format!("{start}INFO other\n{minimum}{last}").replace('\t', ""),
         format!("{start}{minimum}INFO set min.insync.replicas = 1\n{last}"),
@@ -603,4 +596,55 @@ fn a_prefix_with_a_time_tells_mixed_blocks_apart() {
         );
     }
     check(NO_ELR, &[text], "3 min.insync.replicas");
+}
+
+/// Returns the files of up to four nodes and clients, which often contradict each other.
+fn any_files() -> impl Strategy<Value = Vec<String>> {
+    let starts = vec![
+        COMBINED,
+        BROKER,
+        CONTROLLER,
+        "node.id=2",
+        "num.io.threads=8",
+        "process.roles=broker",
+        "process.roles=broker,controller controller.quorum.voters=2@b:1,3@c:1",
+    ];
+    let settings = vec![
+        "min.insync.replicas=1",
+        "min.insync.replicas=2",
+        "broker.session.timeout.ms=4000",
+        "broker.rack=a",
+        "log.retention.hours=1",
+    ];
+    let of_node = (select(starts), subsequence(settings, 0..3), 0..6);
+    let of_node = of_node.prop_map(|(start, settings, form)| match form {
+        0 => log(start, &settings[..settings.len().min(1)].concat()),
+        _ => file(start, &settings.join(" ")),
+    });
+    let of_client = select(vec![
+        "acks=all",
+        "acks=-1",
+        "linger.ms=5",
+        "message.timeout.ms=90000",
+    ]);
+    let any_file = prop_oneof![4 => of_node, 1 => of_client.prop_map(str::to_owned)];
+    prop::collection::vec(any_file, 2..5)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(128))]
+
+    #[test]
+    fn the_order_of_the_files_changes_neither_the_cluster_nor_the_differences(
+        (texts, shuffled) in any_files().prop_flat_map(|texts| (Just(texts.clone()), Just(texts).prop_shuffle()))
+    ) {
+        // An error exits with 2, and any unused setting with 3. Otherwise the cluster decides the exit code.
+        let outcome = |texts: &[String]| {
+            let scenario = apply(scenario(MIN_2), texts, "").ok()?;
+            let cluster = scenario.cluster_spec(&scenario.selected()[0]).unwrap();
+            let unused = scenario.unused_settings(&[]).into_iter();
+            Some((cluster, unused.map(|setting| setting.name).sorted().collect_vec()))
+        };
+        prop_assert!(outcome(&texts) == outcome(&shuffled));
+    }
 }

@@ -73,7 +73,7 @@ fn racks_are_compared_by_the_brokers_that_share_one() {
         // The scenario has other ids, so only the sizes of the racks are known.
         (three_racks, "0:x 1:x 2:y 3:y 4:z 5:z", true),
         (three_racks, "0:x 1:x 2:x", false),
-        (three_racks, ":w :x :y :z", false),
+        (three_racks, "0:w 7:x 8:y 9:z", false),
         ("brokers = 3", "1:a", true),
         ("brokers = 3", "1:a 2:a 3:a", true),
         ("brokers = 3", "1:a 2:b 3:c", true),

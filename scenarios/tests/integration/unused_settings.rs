@@ -61,7 +61,7 @@ fn unused_settings_have_a_place_and_a_reason() {
     ] {
         let unused = set(&scenario, "seed=2").unused_settings(&[]).remove(0);
         assert!(
-            unused.place.ends_with(place) && unused.reason.contains(reason),
+            unused.place.ends_with(place) && unused.reason.to_string().contains(reason),
             "{unused:?}"
         );
     }
@@ -177,7 +177,10 @@ fn a_setting_about_replication_applies_or_is_unused() {
         let scenario = read(&format!("linger.ms=5\nspring.kafka.producer.{key}=1"));
         let unused = scenario.unused_settings(&[]).remove(0);
         assert_eq!(unused.name, name);
-        assert!(unused.reason.contains("Kafka lacks"), "{unused:?}");
+        assert!(
+            unused.reason == isrlab_scenarios::UnusedReason::OtherName,
+            "{unused:?}"
+        );
     }
 }
 

@@ -244,9 +244,8 @@ fn prepare(
         }
 
         // Another operand of `&&` would be another failure.
-        let checks = checks(scenario, profile)?;
-        let check = checks.iter().find(|check| check.id == finding.id);
-        let clause = check.and_then(|check| expectation.clause_in_evidence(&check.evidence));
+        let (_, summary) = oracle::run(scenario, profile, scenario.seed(), Control::default())?;
+        let clause = expectation.failed_clause(&summary);
         file.expectations.push(Expect {
             under: Vec::new(),
             given: table.given.filter(|_| expectation.is_conditional()),

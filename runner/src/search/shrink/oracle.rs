@@ -268,7 +268,7 @@ pub(crate) fn measure(
 }
 
 /// Runs a scenario. An interrupt or a panic becomes an error.
-fn run(
+pub(super) fn run(
     scenario: &Scenario,
     profile: &Profile,
     seed: u64,

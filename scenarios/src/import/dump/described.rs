@@ -13,11 +13,13 @@ const HEADINGS: [(&str, DumpKind); 4] = [
 ];
 
 /// Returns a section for each broker, and one for the cluster's defaults; none if the text has no such output.
-pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
+///
+/// The output has no properties around it, unless the text also `has_log`.
+pub(super) fn sections(text: &str, has_log: bool) -> Result<Vec<Section>, Refusal> {
     let section_of = |kind, broker| {
         Section::of_dump(Dump {
             kind,
-            owner: Some(BROKER),
+            owner: BROKER,
             broker,
             ..Dump::default()
         })
@@ -27,6 +29,7 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
     // The line of the latest heading `All configs`, until a setting follows it.
     let mut empty_heading = None;
     let mut last_heading = 1;
+    let mut property = None;
     for (number, line) in (1..).zip(text.lines()) {
         if let Some((kind, entity)) = heading(line) {
             if empty_heading.is_some() {
@@ -48,15 +51,18 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
             }
             setting.add_to(sections.last_mut().expect("there is a section"), number);
             empty_heading = None;
-        } else if !sections.is_empty()
+        } else if !has_log
             && line
                 .split_once('=')
-                .is_some_and(|(name, _)| is_setting(name.trim_start()))
+                .is_some_and(|(name, _)| is_setting(name.trim()))
         {
-            return Err(Refusal::OtherForm(number));
+            property.get_or_insert(number);
         }
     }
 
+    if let Some(number) = property.filter(|_| !sections.is_empty()) {
+        return Err(Refusal::OtherForm(number));
+    }
     match empty_heading {
         Some(number) => Err(Refusal::Empty(number)),
         None if sections.last().is_some_and(is_cut_off) => Err(Refusal::CutOff(last_heading)),

@@ -10,7 +10,7 @@ use itertools::Itertools;
 
 use super::{Dump, LoggedElr, Refusal, Section, is_name};
 use crate::import::java::{Entry, Source};
-use crate::kafka::{BROKER, ELR, is_setting, split_client};
+use crate::kafka::{BROKER, ELR, is_setting};
 
 /// The classes that log the settings of an owner. Other classes log blocks too, such as `AdminClientConfig`.
 const LOGGING_CLASSES: [(&str, &str); 3] = [
@@ -245,12 +245,6 @@ impl<'a> Log<'a> {
         }
     }
 
-    /// Whether any block has this value for a setting.
-    pub(super) fn has_value(&self, name: &str, value: &str) -> bool {
-        let mut values = self.blocks.iter().filter_map(|block| block.value(name));
-        values.any(|logged| logged.eq_ignore_ascii_case(value))
-    }
-
     /// Returns the latest block of each node, or else the latest block of each client.
     ///
     /// # Errors
@@ -294,7 +288,7 @@ impl<'a> Log<'a> {
             self.check_whole(owner, block)?;
             let release = releases.get(&identity(&(owner, block))).copied();
             sections.push(block.section(Dump {
-                owner: Some(owner),
+                owner,
                 release: release.or(self.release.as_ref()).cloned(),
                 elr: self.feature_level.or(implied_elr),
                 omits_clients,
@@ -415,38 +409,4 @@ fn logged_metadata_version(line: &str) -> Option<KafkaVersion> {
     let (_, version) = rest.split_once("with metadata.version ")?;
     let (numbers, _) = version.trim_start_matches("Optional[").split_once("-IV")?;
     KafkaVersion::parse(numbers)
-}
-
-/// Reads a logged block without its heading; `None` if the text can also be an ordinary properties file.
-pub(super) fn pasted_values(text: &str) -> Option<Section> {
-    let is_logger = |line: &str| line.trim().starts_with('(');
-    let lines = (1..).zip(text.lines());
-    let lines = lines.filter(|(_, line)| !line.trim().is_empty() && !is_logger(line));
-
-    let parse = |(number, line)| Some((number, LoggedSetting::parse(line)?));
-    let settings: Vec<_> = lines.map(parse).collect::<Option<_>>()?;
-
-    // Kafka sorts the names, and gives them no prefix. It indents each, but a paste may have lost that.
-    let names = settings.iter().map(|(_, setting)| setting.name);
-    let has_prefix = |name: &str| split_client(name).is_some() && !is_setting(name);
-    let is_written_by_hand = !names.clone().is_sorted() || names.clone().any(has_prefix);
-    let has_dumped_value = settings
-        .iter()
-        .any(|(_, setting)| setting.value == "null" || setting.value.starts_with('['));
-    let has_tabs = settings.iter().all(|(_, setting)| setting.prefix == "\t");
-    let has_other_text = settings
-        .iter()
-        .any(|(_, setting)| !setting.prefix.trim().is_empty());
-    if settings.is_empty()
-        || has_other_text
-        || !(has_dumped_value || (has_tabs && !is_written_by_hand))
-    {
-        return None;
-    }
-
-    let mut section = Section::of_dump(Dump::default());
-    for (number, setting) in settings {
-        add_logged(&mut section, setting.name, setting.value, number);
-    }
-    Some(section)
 }

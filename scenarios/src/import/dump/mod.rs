@@ -18,8 +18,6 @@ mod described;
 mod logged;
 
 use super::java::Entry;
-use super::names::{is_known, setting_name};
-use crate::kafka::is_not_simulated;
 
 /// The settings of one broker or client in a file.
 #[derive(Clone, Default)]
@@ -34,8 +32,8 @@ pub(super) struct Section {
 #[derive(Clone, Default)]
 pub(super) struct Dump {
     pub kind: DumpKind,
-    /// `broker`, `producer` or `consumer`; `None` if the user has pasted the values without their heading.
-    pub owner: Option<&'static str>,
+    /// `broker`, `producer` or `consumer`.
+    pub owner: &'static str,
     /// The release of Kafka that the log names, and the number of that line.
     pub release: Option<(String, usize)>,
     /// What the log says about the ELR, and the number of that line.
@@ -51,7 +49,7 @@ pub(super) struct Dump {
 }
 
 /// The settings that a dump lists.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum DumpKind {
     /// All settings of a node or a client, from its log.
     #[default]
@@ -91,8 +89,6 @@ pub(super) enum Refusal {
     Interleaved(usize),
     /// A logged setting follows the end of a block.
     OutsideBlock(usize),
-    /// The file also has a Java property, which the dump does not confirm.
-    BesideDump(usize),
 }
 
 /// Returns the sections of a dump; none if the text is no dump.
@@ -101,37 +97,10 @@ pub(super) enum Refusal {
 /// If the dump is damaged, or is an output of `kafka-configs` that is not about brokers or has an unknown form.
 pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
     // One file can have a log and the output of a command.
-    let log = logged::Log::parse(text);
-    let mut sections = log.latest_sections()?;
-    sections.extend(described::sections(text)?);
-    if sections.is_empty() {
-        return Ok(logged::pasted_values(text).into_iter().collect());
-    }
-
-    // A container may print its properties before Kafka starts. They lose nothing if Kafka has logged them too.
-    for (number, line) in (1..).zip(text.lines()) {
-        if let Some((name, value)) = simulated_property(line)
-            && !log.has_value(&name, value)
-        {
-            return Err(Refusal::BesideDump(number));
-        }
-    }
+    let mut sections = logged::Log::parse(text).latest_sections()?;
+    let has_log = !sections.is_empty();
+    sections.extend(described::sections(text, has_log)?);
     Ok(sections)
-}
-
-/// Parses a line that sets a simulated setting in a properties file. Its value has no placeholder.
-fn simulated_property(line: &str) -> Option<(String, &str)> {
-    // A logged setting is indented too, but has spaces around its `=`.
-    let line = if line.contains(" =") {
-        line
-    } else {
-        line.trim_start()
-    };
-    let (name, value) = line.split_once(['=', ':'])?;
-    let name = setting_name(name.trim_start_matches("export ").trim_end());
-    let is_simulated = is_known(&name) && !is_not_simulated(&name);
-    let is_described = value.contains(" synonyms={");
-    (is_simulated && !is_described && !value.contains("${")).then(|| (name, value.trim()))
 }
 
 /// Whether a text is a dump, of any owner.
@@ -147,18 +116,14 @@ impl Section {
         }
     }
 
-    /// Returns the value of a setting; `None` if it is not set.
-    pub(super) fn value(&self, name: &str) -> Option<&str> {
-        let entry = self.entries.iter().rfind(|entry| entry.name == name)?;
-        Some(&entry.value)
+    /// Returns the entry of a setting that is in force; `None` if it is not set.
+    pub(super) fn entry(&self, name: &str) -> Option<&Entry> {
+        self.entries.iter().rfind(|entry| entry.name == name)
     }
 
-    /// Returns the id of the broker or controller that the section is about, if it says that.
-    pub(super) fn node_id(&self) -> Option<i32> {
-        let in_heading = self.dump.as_ref().and_then(|dump| dump.broker);
-        // An id of -1 means that the other name has it, or that Kafka generates one.
-        let ids = ["node.id", "broker.id"].map(|name| self.value(name)?.parse().ok());
-        in_heading.or(ids.into_iter().flatten().find(|&id| id >= 0))
+    /// Returns the value of a setting; `None` if it is not set.
+    pub(super) fn value(&self, name: &str) -> Option<&str> {
+        Some(&self.entry(name)?.value)
     }
 
     fn add_hidden(&mut self, entry: Entry) {

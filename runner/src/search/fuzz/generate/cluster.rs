@@ -202,7 +202,9 @@ pub(crate) fn drop_ignored_settings(
 
     for producer in &mut file.producers {
         let client = client_profile(producer.client_version, profile);
-        producer.settings.retain(|key| client_reads(key, &client));
+        producer
+            .settings
+            .retain(|key| client_reads(key, client.producer.rules));
     }
 }
 
