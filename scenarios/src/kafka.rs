@@ -15,7 +15,18 @@ pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
 pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 pub(crate) const FACTOR: &str = "default.replication.factor";
+pub(crate) const PROTOCOL: &str = "inter.broker.protocol.version";
 pub(crate) const ELR: &str = "eligible.leader.replicas.version";
+
+/// The settings that give a node its id, its roles and its controllers.
+pub(crate) const LAYOUT_SETTINGS: [&str; 6] = [
+    "broker.id",
+    "controller.quorum.bootstrap.servers",
+    "controller.quorum.voters",
+    "node.id",
+    "process.roles",
+    "zookeeper.connect",
+];
 
 /// The nodes whose value of a broker setting is in force. With ZooKeeper, each broker is also a controller.
 ///
@@ -126,10 +137,12 @@ pub(crate) fn fixed_default(owner: &str, name: &str) -> Option<&'static str> {
         .find_map(|(line, _)| line.strip_prefix(name)?.strip_prefix('='))
 }
 
-/// Whether a setting of any owner can change a result: it is simulated, or has a [`fixed_default`].
+/// Whether a setting of any owner can change a result: it is simulated, is compared with the scenario, or has a
+/// [`fixed_default`].
 pub(crate) fn can_change_result(name: &str) -> bool {
     let is_its_line = |line: &&str| line.split('=').next() == Some(name);
-    !is_not_simulated(name) || FIXED.keys().any(is_its_line)
+    let is_compared = LAYOUT_SETTINGS.contains(&name) || [FACTOR, PROTOCOL].contains(&name);
+    is_compared || !is_not_simulated(name) || FIXED.keys().any(is_its_line)
 }
 
 #[cfg(test)]

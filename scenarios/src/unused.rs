@@ -59,7 +59,7 @@ impl fmt::Display for UnusedReason {
             ClientPrefix => "a client ignores this prefix in its own file; remove the prefix",
             RarerPrefix => {
                 "the file has both KAFKA_* and KAFKA_CFG_* variables, and an image reads only one kind; \
-                use that prefix for all of them"
+                Bitnami's reads KAFKA_CFG_*, and the others read KAFKA_*"
             }
             ConnectPrefix => {
                 "Kafka gives a setting with this prefix to no task of the simulated flow; \

@@ -84,6 +84,25 @@ fn each_voter_needs_a_file() {
 }
 
 #[test]
+fn a_voter_with_only_a_shared_file_lacks_the_other_settings() {
+    let first = format!("{NODE_1} {VOTERS} min.insync.replicas=2");
+    replay("", &[&first, "num.io.threads=8"], "")
+        .code(3)
+        .out_has("disagree on min.insync.replicas");
+}
+
+#[test]
+fn a_compared_setting_must_have_its_name_and_prefix() {
+    for file in [
+        "node.id=1 process.role=broker",
+        "node.id=1 default.replication.factr=1",
+        "KAFKA_CFG_NODE_ID=1 KAFKA_MIN_INSYNC_REPLICAS=2",
+    ] {
+        replay("", &[file], "").code(3);
+    }
+}
+
+#[test]
 fn the_nodes_must_agree_on_their_voters() {
     let first = format!("{NODE_1} controller.quorum.voters=1@a:1");
     let second = "node.id=2 process.roles=broker,controller controller.quorum.voters=2@b:1";
@@ -137,11 +156,21 @@ fn a_node_or_a_client_has_files_or_a_log() {
 }
 
 #[test]
+fn the_logs_of_one_kind_of_client_must_have_one_release() {
+    let log = include_str!("../inputs/producer-4.4.0.log");
+    let older = log.replace("version: 4.4.0", "version: 4.3.0");
+    replay("", &[log, &older], "")
+        .code(2)
+        .err_has("share their version");
+}
+
+#[test]
 fn a_value_that_a_log_lacks_is_unknown() {
     let broker = include_str!("../inputs/broker-4.4.0.log");
     let producer = include_str!("../inputs/producer-4.4.0.log");
     for (log, name) in [
         (broker, "unclean.leader.election.enable"),
+        (broker, "process.roles"),
         (producer, "linger.ms"),
     ] {
         replay("", &[log], "").out_lacks("unknown");

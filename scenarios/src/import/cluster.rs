@@ -13,10 +13,8 @@ use itertools::Itertools;
 use super::dump::{LoggedElr, Section};
 use super::java::Entry;
 use super::nodes::{Nodes, RACK, Roles};
-use crate::kafka::ELR;
+use crate::kafka::{ELR, PROTOCOL};
 use crate::unused::{UnusedSetting, VERSION};
-
-pub(super) const PROTOCOL: &str = "inter.broker.protocol.version";
 
 /// The names under which a file states the release of Kafka. They are no settings of Kafka.
 const RELEASE_NAMES: [&str; 3] = ["KAFKA_VERSION", "kafka.version", "kafka_version"];

@@ -447,7 +447,7 @@ pub(super) fn allowed_loss(
         MIN_ISR => (
             MIN_ISR,
             Safeguard::MinIsr,
-            "the leader alone can acknowledge records, so the loss of one disk can destroy them",
+            "one lost disk can destroy acknowledged records of a topic that takes this default",
         ),
         UNCLEAN_ELECTION => (
             UNCLEAN_ELECTION,

@@ -15,7 +15,7 @@ use super::dump::Section;
 use super::names::is_default;
 use super::versioned::{self, BY_VERSION};
 use crate::file::{Settings, property_value};
-use crate::kafka::{BROKER, FACTOR, fixed_default};
+use crate::kafka::{BROKER, FACTOR, PROTOCOL, fixed_default};
 use crate::schema::{SchemaNode, literal_default};
 
 const ACKS: &str = "acks";
@@ -63,10 +63,7 @@ pub(super) fn own_release(section: &Section) -> Option<(KafkaVersion, usize)> {
     let logged = logged.and_then(|(text, line)| Some((cluster::release_of(text)?, *line)));
 
     // Before Kafka 4.0, the default of this setting is the broker's own version.
-    let protocol = section
-        .entries
-        .iter()
-        .find(|entry| entry.name == cluster::PROTOCOL);
+    let protocol = section.entries.iter().find(|entry| entry.name == PROTOCOL);
     logged.or_else(|| Some((cluster::release_of(&protocol?.value)?, protocol?.line)))
 }
 
@@ -89,7 +86,7 @@ pub(super) fn mark_defaults(section: &mut Section, owner: &str, simulated: &[Pro
             Some(BY_VERSION) => versioned::is_own_default(name, value, section, version),
             Some(default) => is_default(default, value),
             None if name == FACTOR => value == "1",
-            None if name == cluster::PROTOCOL => cluster::is_in_series(value, version),
+            None if name == PROTOCOL => cluster::is_in_series(value, version),
             None => tables.iter().any(|table| has_value(table, name, value)),
         };
         marks.push(has_default && !entry.source.is_dynamic());

@@ -10,7 +10,7 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
 use super::dump::{Dump, Section};
-use super::nodes::Roles;
+use super::nodes::{RACK, ROLES, Roles, VOTERS};
 use super::versioned::client_rules;
 use crate::build::supported::{client_reads, ignores};
 use crate::kafka::{BROKER, MIN_ISR, Readers, is_setting_of};
@@ -37,7 +37,8 @@ pub(super) struct LoggedBlock {
 impl LoggedBlock {
     pub(super) fn new(section: &Section, dump: &Dump, file: &str) -> Self {
         let owner = dump.owner;
-        let roles = Roles::of(section).map_or(Roles::Both, |(roles, _)| roles);
+        let declared = Roles::of(section).map(|(roles, _)| roles);
+        let roles = declared.unwrap_or(Roles::Both);
         let release = own_release(section).map(|(release, _)| release);
         let is_read = |name: &str| match name {
             // With the ELR, the log of any node shows the stored minimum.
@@ -59,8 +60,15 @@ impl LoggedBlock {
 
         let table = if owner == BROKER { "settings" } else { owner };
         let names = SchemaNode::section(table).key_names().iter().copied();
-        let missing =
-            names.filter(|name| is_setting_of(owner, name) && is_read(name) && !is_logged(name));
+        let simulated = names.filter(|name| is_setting_of(owner, name) && is_read(name));
+        let of_layout: &[&str] = match declared {
+            _ if owner != BROKER => &[],
+            Some(Roles::WithZooKeeper) => &["broker.id"],
+            _ => &["node.id", ROLES, VOTERS, RACK],
+        };
+        let missing = simulated
+            .chain(of_layout.iter().copied())
+            .filter(|name| !is_logged(name));
 
         let controller = (roles == Roles::WithZooKeeper).then_some(ControllerKind::ZooKeeper);
         LoggedBlock {

@@ -11,8 +11,8 @@ use super::java::{self, Entry};
 use super::librdkafka;
 use crate::file::ScenarioFile;
 use crate::kafka::{
-    BROKER, CLIENTS, Readers, TOPIC, is_not_simulated, is_setting, is_setting_of, setting_names,
-    split_client,
+    BROKER, CLIENTS, LAYOUT_SETTINGS, Readers, TOPIC, is_not_simulated, is_setting, is_setting_of,
+    setting_names, split_client,
 };
 use crate::schema::SchemaNode;
 
@@ -20,16 +20,6 @@ pub(super) const TASKS_MAX: &str = "tasks.max";
 
 /// The prefix of the variables of Bitnami's image.
 const CFG_PREFIX: &str = "KAFKA_CFG_";
-
-/// The settings that Bitnami's image also reads without `CFG_`, besides those of listeners.
-const EITHER_PREFIX: [&str; 6] = [
-    "broker.id",
-    "controller.quorum.bootstrap.servers",
-    "controller.quorum.voters",
-    "node.id",
-    "process.roles",
-    "zookeeper.connect",
-];
 
 /// The name prefixes of the settings that affect data loss and availability.
 const REPLICATION_PREFIXES: [&str; 14] = [
@@ -186,8 +176,9 @@ pub(super) fn with_rarer_prefix(entries: &[Entry]) -> Vec<Entry> {
                 && other.value == entry.value
                 && setting_name(&other.name) == name
         };
+        // Bitnami's image also reads ids, roles, voters and addresses without `CFG_`.
         name.contains("listener")
-            || EITHER_PREFIX.contains(&name.as_str())
+            || LAYOUT_SETTINGS.contains(&name.as_str())
             || entries.iter().any(is_twin)
     };
 
@@ -196,7 +187,13 @@ pub(super) fn with_rarer_prefix(entries: &[Entry]) -> Vec<Entry> {
         .filter(|entry| entry.name.starts_with("KAFKA_"));
     let deciding = variables.filter(|entry| is_known_entry(entry) && !works_in_both(entry));
     let (with_cfg, without): (Vec<_>, Vec<_>) = deciding.cloned().partition(has_cfg);
-    match with_cfg.len().cmp(&without.len()) {
+
+    // No other image starts with such an id or such roles.
+    let shows_bitnami = |entry: &&Entry| {
+        has_cfg(entry) && LAYOUT_SETTINGS.contains(&setting_name(&entry.name).as_str())
+    };
+    let cfg_count = with_cfg.len() + entries.iter().filter(shows_bitnami).count();
+    match cfg_count.cmp(&without.len()) {
         Ordering::Less => with_cfg,
         Ordering::Greater => without,
         Ordering::Equal => [with_cfg, without].concat(),

@@ -211,6 +211,10 @@ impl NodeFile {
         Some(self.layout.roles.as_ref()?.value)
     }
 
+    fn is_template_of_controllers(&self) -> bool {
+        self.id.is_none() && self.roles().is_some_and(Roles::has_controller)
+    }
+
     /// Whether it lists only dynamic values, so that it lacks no other setting.
     fn is_dynamic(&self) -> bool {
         matches!(
@@ -338,7 +342,7 @@ pub(super) struct Nodes {
     pub cluster_defaults: Vec<Value>,
     /// A file that lists all of those defaults.
     pub defaults_file: Option<String>,
-    /// Whether a file without an id can describe any controller.
+    /// Whether a template describes every controller.
     pub has_file_for_any_controller: bool,
 }
 
@@ -360,11 +364,6 @@ impl Nodes {
         let defaults_file = files
             .iter()
             .find(|file| file.kind == Some(DumpKind::ClusterDefaults));
-        let fits_any_controller = |file: &NodeFile| {
-            file.id.is_none()
-                && !file.is_dynamic()
-                && file.roles().is_none_or(Roles::has_controller)
-        };
 
         let groups = group_by_node(&files);
         let mut list: Vec<Node> = groups
@@ -392,7 +391,7 @@ impl Nodes {
             list,
             cluster_defaults,
             defaults_file: defaults_file.map(|file| file.path.clone()),
-            has_file_for_any_controller: files.iter().any(fits_any_controller),
+            has_file_for_any_controller: files.iter().any(NodeFile::is_template_of_controllers),
         })
     }
 
@@ -456,6 +455,24 @@ fn group_by_node(files: &[NodeFile]) -> Vec<(Option<i32>, Vec<&NodeFile>)> {
     }
     for (_, files) in groups.iter_mut().filter(|(_, files)| is_described(files)) {
         files.extend(&shared);
+    }
+
+    // A voter without a file of its own has only the shared files. Those alone do not show that a controller exists.
+    let has_controller = files
+        .iter()
+        .filter_map(NodeFile::roles)
+        .any(Roles::has_controller);
+    if has_controller
+        && !shared.is_empty()
+        && !files.iter().any(NodeFile::is_template_of_controllers)
+    {
+        let lists = files.iter().flat_map(|file| &file.layout.voters);
+        for &id in lists.flat_map(|voters| &voters.value) {
+            if id.is_some() && groups.iter().all(|(other, _)| *other != id) {
+                groups.push((id, shared.clone()));
+            }
+        }
+        groups.sort_by_key(|(id, _)| (id.is_none(), *id));
     }
     groups
 }

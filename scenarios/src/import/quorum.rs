@@ -46,11 +46,10 @@ pub(super) fn other_voters(nodes: &Nodes) -> Option<UnusedSetting> {
 /// Reports the voters that a file names, and that no file describes.
 pub(super) fn voter_without_file(nodes: &Nodes) -> Option<UnusedSetting> {
     let voters = listed_voters(nodes).filter(|_| !nodes.has_file_for_any_controller)?;
+    let described = nodes.list.iter().filter(|node| node.file.is_some());
     let has_file = |id: i32| {
-        nodes
-            .list
-            .iter()
-            .any(|node| node.id == Some(id) && node.file.is_some())
+        let mut described = described.clone();
+        described.any(|node| node.id.map_or(node.roles.has_controller(), |own| own == id))
     };
     let ids = voters.value.iter().flatten();
     let missing = ids.filter(|&&id| !has_file(id)).join(" or ");

@@ -178,7 +178,7 @@ impl Collector<'_> {
         }
     }
 
-    /// Removes and reports a setting such as `producer.acks`, if the other settings show that a producer reads the file.
+    /// Removes and reports a setting such as `producer.acks`, if the other settings show that a client reads the file.
     fn remove_prefixed(&mut self, entries: &mut Vec<Entry>, file: &str) {
         if entries.iter().any(|entry| entry.name == STREAMS_MARK) {
             return;
@@ -189,7 +189,8 @@ impl Collector<'_> {
             let (readers, name) = owners_and_name(entry, &owners, self.scenario);
             name != entry.name
                 && can_change_result(name)
-                && readers.iter().any(|reader| owners.contains(reader))
+                && !readers.is_empty()
+                && owners != [BROKER]
         };
         for entry in entries.extract_if(.., has_own_prefix) {
             self.files.account.note_unused(
@@ -274,7 +275,7 @@ impl Collector<'_> {
 
         defaults::mark_defaults(section, owner, self.profiles);
         defaults::correct_overruled_defaults(section);
-        self.add_release(section, owner, file);
+        self.add_release(section, owner, file)?;
         if let Some((elr, line)) = dump.elr {
             self.files.cluster.add_elr(elr, format!("{file}:{line}"));
         }
@@ -300,22 +301,22 @@ impl Collector<'_> {
 
     /// Records the Kafka release that a dump shows. A node's release is compared with the simulated version, and a Java
     /// client is simulated in its release.
-    fn add_release(&mut self, section: &Section, owner: &'static str, file: &str) {
+    fn add_release(
+        &mut self,
+        section: &Section,
+        owner: &'static str,
+        file: &str,
+    ) -> Result<(), LoadError> {
         let known = defaults::own_release(section);
         if owner == BROKER {
             let logged = section.dump.as_ref().and_then(|dump| dump.release.as_ref());
-            match (known, logged) {
-                (Some((release, line)), _) => self
-                    .files
+            let (release, line) = known.unzip();
+            if let Some(line) = line.or(logged.map(|&(_, line)| line)) {
+                self.files
                     .cluster
-                    .add_version(Some(release), format!("{file}:{line}")),
-                (None, Some((_, line))) => self
-                    .files
-                    .cluster
-                    .add_version(None, format!("{file}:{line}")),
-                (None, None) => {}
+                    .add_version(release, format!("{file}:{line}"));
             }
-            return;
+            return Ok(());
         }
 
         let producers = self.scenario.producers.iter();
@@ -331,8 +332,19 @@ impl Collector<'_> {
                 .account
                 .readings
                 .push(format!("{place}: client {release} is simulated"));
-            self.files.clients.releases.insert(owner, (release, place));
+            let earlier = self
+                .files
+                .clients
+                .releases
+                .insert(owner, (release, place.clone()));
+            if let Some((other, other_place)) = earlier.filter(|(other, _)| *other != release) {
+                let message = format!("names client {release}, and {other_place} names {other}");
+                let help =
+                    "all clients of one kind share their version; pass one of the logs".to_owned();
+                return Err(LoadError::in_file(&place, message, Some(help)));
+            }
         }
+        Ok(())
     }
 
     /// Converts environment variables such as `KAFKA_NODE_ID`, and librdkafka's names, to the setting names of brokers

@@ -118,10 +118,12 @@ impl<'a> Resolver<'a> {
 
         let differs = |(node, value): &&(&Node, Value)| {
             let (first_node, first) = &values[0];
-            let is_same_time = self
-                .time_ms(first_node, name)
-                .is_some_and(|time| self.time_ms(node, name) == Some(time));
-            self.text(first) != self.text(value) && !is_same_time
+            // Of several settings for one time, only the one that takes effect can differ.
+            let times = self.time_ms(first_node, name).zip(self.time_ms(node, name));
+            let has_effect = times.is_none_or(|((first_name, first_ms), (own_name, ms))| {
+                first_ms != ms && [first_name, own_name].contains(&name)
+            });
+            has_effect && self.text(first) != self.text(value)
         };
         let other = values.iter().find(differs);
         let conflict = match other {
@@ -135,8 +137,8 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    /// Returns the time that a node gets from the settings with the same meaning as `name`; `None` if there are none.
-    fn time_ms(&self, node: &Node, name: &str) -> Option<i64> {
+    /// Returns the synonym of `name` that takes effect on a node, and its time; `None` if `name` has no synonyms.
+    fn time_ms(&self, node: &Node, name: &str) -> Option<(&'static str, i64)> {
         let synonyms = TIME_SYNONYMS
             .iter()
             .find(|synonyms| synonyms.iter().any(|(other, _)| *other == name))?;
@@ -146,7 +148,7 @@ impl<'a> Resolver<'a> {
                 .parse()
                 .ok()?;
             // Each negative value means no limit.
-            Some(number.saturating_mul(unit_ms).max(-1))
+            Some((synonym, number.saturating_mul(unit_ms).max(-1)))
         })
     }
 

@@ -122,7 +122,8 @@ impl<'a> Block<'a> {
 
         // The end of a file can leave a part of a setting, and grep prints `--` after a match.
         let is_fragment = line.contains('\t') || is_name(line.trim());
-        // A layout that ends each message with its logger also has a closing line.
+        // Some logs end each message with its logger, such as `(kafka.server.KafkaConfig)`. In those logs, only the
+        // closing line shows that the block is complete. So a later message with a logger does not count.
         self.is_followed |= !is_fragment && !self.is_one_line && logger.is_none();
     }
 
