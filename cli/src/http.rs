@@ -16,6 +16,7 @@ use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinError, spawn_blocking};
@@ -29,6 +30,8 @@ const HEADER_BYTES_MAX: usize = 16 * 1024;
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for sending the response.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time limit for the client to close its side of the connection, after the response.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a failure to accept a connection, which keeps the loop from spinning.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(10);
 
@@ -103,7 +106,7 @@ pub(crate) fn serve(
 /// Serves one connection in the background, and holds its `permit` until it ends.
 fn spawn_connection(
     server: &http1::Builder,
-    stream: TcpStream,
+    mut stream: TcpStream,
     permit: OwnedSemaphorePermit,
     body_bytes_max: usize,
     handler: Arc<impl Fn(HttpRequest) -> HttpResponse + Send + Sync + 'static>,
@@ -118,17 +121,31 @@ fn spawn_connection(
             response
         }
     });
-    let mut connection = tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
+    let server = server.clone();
+    let mut connection = tokio::spawn(async move {
+        // An error only affects this client.
+        let _ = server
+            .serve_connection(TokioIo::new(&mut stream), service)
+            .await;
+        let _ = timeout(CLOSE_TIMEOUT, close_in_order(stream)).await;
+    });
 
     // The handler may take any time, so the limit for writing starts only when the response is ready.
     tokio::spawn(async move {
         // This also returns if the connection ends without a request.
         on_response.recv().await;
-        // An error only affects this client.
         let _ = timeout(WRITE_TIMEOUT, &mut connection).await;
         connection.abort();
         drop(permit);
     });
+}
+
+/// Ends the response, and discards the rest of the request. Closing with unread input would reset the connection,
+/// and Windows then drops a response that the client has not read yet.
+async fn close_in_order(mut stream: TcpStream) -> io::Result<()> {
+    stream.shutdown().await?;
+    tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
+    Ok(())
 }
 
 /// Validates a request and reads its body. Then calls `handler` on a thread that may block.

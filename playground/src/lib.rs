@@ -744,7 +744,7 @@ mod tests {
     fn only_different_results_are_drawn_side_by_side() {
         for (name, differ) in [
             ("removed-replica-elected", true),
-            ("kafka-9672", true),
+            ("rebootstrap-duplicates", true),
             ("broker-killed", false),
         ] {
             assert_eq!(run(name, &[])["results_differ"], differ, "{name}");

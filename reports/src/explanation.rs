@@ -195,8 +195,13 @@ fn best_attempt(attempt: &BestAttempt) -> String {
     } else {
         ""
     };
+    let seeds = if attempt.runs_failed == attempt.runs {
+        "any"
+    } else {
+        "every"
+    };
     format!(
-        "{}: that changed the median from {bound}{} to {} in {}, which was not enough for every seed{}",
+        "{}: that changed the median from {bound}{} to {} in {}, which was not enough for {seeds} seed{}",
         describe(&attempt.change),
         wording::measured_value(&attempt.before),
         wording::measured_value(&attempt.after),

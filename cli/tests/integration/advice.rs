@@ -428,6 +428,7 @@ fn without_a_remedy_the_change_that_helped_most_is_named() {
         .code(1)
         .out_has("tried broker.session.timeout.ms=9s (the default) instead of 30s")
         .out_has("that changed the median from 3")
+        .out_has("not enough for every seed")
         .out_lacks(" try ");
 
     // Both timeouts must change, so each alone gains almost nothing.
@@ -449,6 +450,73 @@ fn a_throttle_above_the_other_one_is_not_called_the_main_bottleneck() {
     let claim = "main bottleneck was the follower throttle";
     lab.run_line(&format!("{replay}=7MB/s")).out_has(claim);
     lab.run_line(&format!("{replay}=600kB/s")).out_lacks(claim);
+}
+
+#[test]
+fn throttles_on_both_sides_are_named_together_with_their_times() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '40s'\nbrokers = 4
+        settings = { leader.replication.throttled.rate = '5MB/s', follower.replication.throttled.rate = '5MB/s' }
+        topic = [
+            { name = 'a', replicas = [2], size = '60MB' },
+            { name = 'b', replicas = [2], size = '60MB' },
+            { name = 'c', replicas = [1], size = '45MB' },
+            { name = 'd', replicas = [3], size = '45MB' },
+        ]
+        fault = [
+            { name = 'a', kind = 'reassignment', topic = 'a', add = 4, at = '5s' },
+            { name = 'b', kind = 'reassignment', topic = 'b', add = 3, at = '5s' },
+            { name = 'c', kind = 'reassignment', topic = 'c', add = 2, at = '5s' },
+            { name = 'd', kind = 'reassignment', topic = 'd', add = 2, at = '5s' },
+        ]";
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .out_has("the leader throttle of broker 2")
+        .out_has("the follower throttle of broker 2")
+        .out_has("first at 5.")
+        .out_lacks("main bottleneck");
+}
+
+#[test]
+fn a_missing_controller_is_not_blamed_while_too_few_replicas_run() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '50s'\nbrokers = 3\ncontroller.voters = [1, 2, 3]
+        topic = [{ name = 't', replicas = [1, 2, 3], min.insync.replicas = 2 }]
+        producer = [{ name = 'p', rate = '1/s' }]
+        fault = [
+            { name = 'first', kind = 'shutdown', broker = 3, at = '2s', restart.after = '28s' },
+            { name = 'second', kind = 'shutdown', broker = 2, at = '10s', restart.after = '20s' },
+        ]";
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .out_has("The ISR was smaller than min.insync.replicas")
+        .out_lacks("no controller");
+}
+
+#[test]
+fn min_isr_is_not_blamed_if_every_replica_lost_the_records() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '40s'\nbrokers = 3\nsettings.min.insync.replicas = 3
+        topic = [{ name = 't', replication.factor = 3 }]
+        producer = [{ name = 'p', rate = '1/s' }]
+        fault = [{ name = 'f', kind = 'power-loss', brokers = 'all', at = '10s', unflushed = '5s', restart.after = '10s' }]";
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files --strict")
+        .code(1)
+        .out_has("Faults destroyed records on every replica")
+        .out_lacks("allows that")
+        .out_lacks("lowering");
+}
+
+#[test]
+fn a_commit_in_a_partition_epoch_that_ended_long_ago_is_blamed_on_the_stale_min_isr() {
+    // In both runs, the follower has left the ELR and joined it again before the old leader commits.
+    for file in ["late-acknowledgement.toml", "late-divergence.toml"] {
+        lab()
+            .run_line(&format!("isrlab trace {file} --kind violation"))
+            .out_has("cause=stale-min-isr")
+            .out_lacks("cause=unknown");
+    }
 }
 
 #[test]

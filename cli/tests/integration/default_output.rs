@@ -307,3 +307,27 @@ fn a_figure_omits_differences_that_are_all_0() {
         assert_eq!(figure.contains("paired by seed"), has_differences);
     }
 }
+
+#[test]
+fn the_worst_seed_is_quoted_even_if_the_limit_is_zero() {
+    let lab = Lab::new();
+    let scenario = r#"title = "A leader crashes while an application writes"
+duration = "30s"
+seed = 2
+brokers = 3
+compare = "kafka-3.9"
+topic = [{ name = "events", replication.factor = 3 }]
+fault = [{ name = "crash", kind = "crash", broker = 1, at = "5s", restart.after = "12s" }]
+expect = [{ that = "no record fails", holds = "records_failed == 0" }]
+
+[[producer]]
+name = "app"
+arrivals = { kind = "poisson", rate = "20/s" }
+delivery.timeout.ms = 3000
+request.timeout.ms = 2000
+"#;
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --seeds 6 --no-files")
+        .code(1)
+        .out_has("records_failed = 136 (expected: 0) with seed 4");
+}

@@ -53,7 +53,10 @@ fn the_labels_tell_removed_replicas_from_isr_changes() {
     lab.run_line("isrlab replay kafka-4485 --profile pre-4485 --set replica.lag.time.max.ms=2s --duration 7s --out r")
         .code(0);
     let report = lab.read("r/report.html");
-    assert!(report.contains("ISR removals") && report.contains("ISR shrinks by leaders"));
+    assert!(
+        report.contains("ISR removals")
+            && report.contains("shrink events by leaders (1+ replicas each)")
+    );
 }
 
 #[test]
@@ -182,4 +185,110 @@ fn logs_say_how_often_who_and_how_far_behind() {
         .out_has("Broker 4 left the ISR of payments-3 3 times, 60 s apart.")
         .out_has("Removals: 3 by a leader.")
         .out_has("2,734 to 2,803 records behind");
+}
+
+/// Replays a scenario with these keys, and returns the unwrapped output.
+fn replay_keys(keys: &str, options: &str) -> Got {
+    let lab = Lab::new();
+    lab.write("s.toml", format!("title = 't'\n{keys}"));
+    let got = lab.run_line(&format!("isrlab replay s.toml --no-files {options}"));
+    Got {
+        out: unwrapped(&got.out),
+        ..got
+    }
+}
+
+/// The leader of the only partition crashes, so the outage lasts about one session timeout.
+const FAILOVER: &str = "duration = '40s'
+    brokers = 2
+    topic = [{ name = 't', replicas = [1, 2] }]
+    producer = [{ name = 'p', rate = '2/s' }]
+    fault = [{ name = 'f', kind = 'crash', broker = 1, at = '5s' }]";
+
+#[test]
+fn the_median_of_a_range_with_two_units_has_one_unit() {
+    let holds = "unavailable_ms_max <= 9s && unavailable_ms_max >= 500ms";
+    let keys = format!("{FAILOVER}\nexpect = [{{ that = 'e', holds = '{holds}' }}]");
+    replay_keys(&keys, "--seeds 12")
+        .code(1)
+        .out_has(": median 8.");
+}
+
+#[test]
+fn a_change_with_which_every_seed_fails_was_enough_for_none() {
+    let keys =
+        format!("{FAILOVER}\nexpect = [{{ that = 'e', holds = 'unavailable_ms_max <= 2s' }}]");
+    replay_keys(&keys, "--set broker.session.timeout.ms=20s")
+        .code(1)
+        .out_has("not enough for any seed");
+}
+
+#[test]
+fn a_share_group_that_one_slow_member_stalls_does_not_keep_up() {
+    let keys = "duration = '60s'
+        brokers = 1
+        topic = [{ name = 't', replicas = [1] }]
+        producer = [{ name = 'p', rate = '20/s' }]
+        [[share-group]]
+        name = 'g'
+        process.time = ['10m', '0s']
+        share.acquire.mode = 'record_limit'
+        max.poll.records = 1
+        group.share.partition.max.record.locks = 100";
+    replay_keys(keys, "")
+        .out_has("stalled for 25")
+        .out_has("g had a backlog in t-0, but finished no record there for 25");
+}
+
+#[test]
+fn an_outage_that_never_ends_has_its_start() {
+    let only_replica = "--set topic.t.replicas=[1] --set open.ended=true";
+    replay_keys(FAILOVER, only_replica)
+        .out_has("The outage began at 5.")
+        .out_has("had not ended when isrlab stopped waiting");
+    replay_keys(FAILOVER, "").out_lacks("had not ended");
+}
+
+#[test]
+fn the_time_to_catch_up_excludes_the_time_in_which_the_broker_was_down() {
+    let keys = "duration = '60s'
+        brokers = 2
+        machine = { network.bandwidth = '1MB/s' }
+        topic = [{ name = 't', replicas = [1, 2] }]
+        producer = [{ name = 'p', rate = '10/s', record.bytes = 20000 }]
+        fault = [{ name = 'f', kind = 'crash', broker = 2, at = '5s', restart.after = '30s' }]";
+    replay_keys(keys, "")
+        .out_has("recovery after faults")
+        .out_lacks("time to resync");
+}
+
+#[test]
+fn an_event_at_the_end_of_an_incident_is_listed_once() {
+    let keys = "duration = '60s'
+        brokers = 2
+        topic = [{ name = 't', replicas = [2, 1], min.insync.replicas = 2 }]
+        producer = [{ name = 'p', arrivals = { kind = 'recorded', times = ['25s'] } }]
+        fault = [{ name = 'f', kind = 'shutdown', broker = 2, at = '5s', restart.after = '25s' }]";
+    let got = replay_keys(keys, "--verbose");
+    assert_eq!(
+        got.out.matches("shutting down at").count(),
+        1,
+        "{}",
+        got.out
+    );
+}
+
+#[test]
+fn the_table_of_kafka_9672_shows_the_bug_and_no_difference_of_the_clients() {
+    run("replay kafka-9672 --no-files")
+        .out_has("60.00 s")
+        .out_has("45.00 s")
+        .out_lacks("twice");
+}
+
+#[test]
+fn a_statement_that_a_version_does_not_promise_names_that_version() {
+    run("replay share-lag-moves-back --no-files")
+        .out_has("Under kafka-4.1, the start offset of a share group fell without a reset.")
+        .out_lacks("no violation");
 }

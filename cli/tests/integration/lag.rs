@@ -1,6 +1,7 @@
 //! Lags come from the logs, whoever fetches and however often the run is sampled.
 
 use crate::cases::{lab, metrics, run, run_in};
+use crate::common::Lab;
 
 fn metric(arguments: &str, name: &str) -> f64 {
     metrics(arguments)[name]["max"].as_f64().unwrap()
@@ -70,7 +71,7 @@ fn monotone_is_tested_under_a_steady_load() {
     run("replay mirror-under-load.toml")
         .code(0)
         .out_has("rose, as did the backlog")
-        .out_has("no violation: the property monotone is not promised after a restart");
+        .out_has("not fail the run, because the property monotone is not promised after a restart");
 
     // This run ends before the crash.
     run("replay mirror-under-load.toml --duration 40s --require monotone --require rise-is-real")
@@ -169,4 +170,32 @@ fn the_backlog_of_a_consumer_includes_partitions_that_are_quiet_between_two_samp
     lab.run_line(&format!("{replay} --set consumer.reader.rate=150/s"))
         .code(3)
         .out_has("falling behind");
+}
+
+#[test]
+fn a_mirror_that_starts_at_the_end_has_no_backlog_before_its_first_fetch() {
+    let lab = Lab::new();
+    let scenario = r#"title = "A mirror starts at the end of a filled topic"
+duration = "6s"
+brokers = 1
+compare = "kafka-4.4"
+sample.every = "100ms"
+topic = [
+    { name = "events", replicas = [1], size = "100kB", record.bytes = 1000 },
+    { name = "copy", replicas = [1] },
+]
+producer = [{ name = "app", topic = "events", arrivals = { kind = "recorded", times = ["4s"] } }]
+expect = [{ that = "no backlog", at = "100ms", of = "mirror standby", holds = "backlog == 0" }]
+
+[[mirror]]
+name = "standby"
+source = "events"
+target = "copy"
+source.latency = "300ms"
+consumer.auto.offset.reset = "latest"
+"#;
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .code(0)
+        .out_has("✓ no backlog: backlog = 0");
 }

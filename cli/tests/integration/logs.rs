@@ -5,6 +5,33 @@ use std::collections::BTreeMap;
 use crate::common::*;
 
 #[test]
+fn a_failed_election_of_kafka_1_0_leaves_no_leader() {
+    let lab = Lab::new();
+    lab.write(
+        "controller.log",
+        "[2019-03-04 09:30:10,510] ERROR [Controller id=1 epoch=4] Initiated state change for partition stock-0 \
+         from OfflinePartition to OnlinePartition failed (state.change.logger)",
+    );
+    lab.run_line("isrlab logs controller.log")
+        .out_has("no leader");
+}
+
+#[test]
+fn a_halt_in_a_file_of_several_brokers_has_an_unknown_broker() {
+    let lab = Lab::new();
+    let lines = [
+        "[2021-05-10 08:00:01,000] INFO [KafkaServer id=1] started",
+        "[2021-05-10 08:00:04,000] INFO [KafkaServer id=2] started",
+        "[2021-05-10 08:40:12,115] ERROR Shutdown broker because all log dirs in /data have failed",
+    ];
+    lab.write("server.log", lines.join("\n"));
+    lab.run_line("isrlab logs server.log --out found")
+        .code(0)
+        .out_has("unknown halted 08:40:12.115");
+    assert!(lab.read("found/events.csv").contains("broker-halted"));
+}
+
+#[test]
 fn logs_fill_the_tables_of_a_replay() {
     let lab = Lab::new();
     let cases = [

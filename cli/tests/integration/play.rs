@@ -89,6 +89,22 @@ fn the_server_survives_oversized_and_unfinished_requests() {
 }
 
 #[test]
+fn the_server_does_not_reset_a_connection_with_unread_input() {
+    let server = Server::start(&Lab::new());
+    let mut stream = TcpStream::connect(&server.host).unwrap();
+    let request = format!("GET / HTTP/1.1\r\nHost: {}", "x".repeat(40_000));
+    stream.write_all(request.as_bytes()).unwrap();
+
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.1 431"), "{response}");
+
+    // A reset would follow the end of the response immediately.
+    std::thread::sleep(std::time::Duration::from_millis(50));
+    assert!(stream.take_error().unwrap().is_none());
+}
+
+#[test]
 fn the_server_responds_after_a_half_close_and_refuses_other_methods() {
     let server = Server::start(&Lab::new());
     let Server { host, path, .. } = &server;

@@ -90,6 +90,53 @@ fn records_expire_unread_even_if_the_consumer_never_fetches_again() {
 }
 
 #[test]
+fn a_record_expires_unread_once_and_only_if_it_was_not_skipped_before() {
+    // Retention deletes the first 10 records during the cut, and the next 5 after the consumers jumped to the end.
+    let scenario = "title = 't'\nduration = '40s'\nbrokers = 1\npartition.packets = 'held'
+        settings = { log.retention.check.interval.ms = 1000 }
+        topic = [{ name = 'events', replicas = [1], retention.ms = '10s', segment.ms = '1s' }]
+        producer = [{ name = 'app', records = 5, arrivals = { kind = 'recorded', times = ['1s', '5s', '6s', '18s'] } }]
+        consumer = [{ name = 'a' }, { name = 'b' }]
+        fault = [{ name = 'cut', kind = 'partition', from = ['a', 'b'], at = '2s', for = '20s' }]";
+    let lab = Lab::new();
+    lab.write("s.toml", scenario);
+    run_in(&lab, "replay s.toml --no-files")
+        .out_has("retention deleted 10 records")
+        .out_has("consumers skipped 15 records");
+}
+
+#[test]
+fn a_run_waits_for_the_starting_broker_of_an_empty_partition() {
+    let scenario = "title = 't'\nduration = '20s'\nbrokers = 1
+        topic = [{ name = 'events', replicas = [1] }]
+        fault = [{ name = 'crash', kind = 'crash', broker = 1, at = '1s', restart.after = '18s' }]
+        expect = [{ that = 'it is led', holds = 'leaderless_at_end == 0' }]";
+    let lab = Lab::new();
+    lab.write("s.toml", scenario);
+    run_in(&lab, "replay s.toml --no-files")
+        .code(0)
+        .out_has("cut short");
+}
+
+#[test]
+fn the_overview_omits_the_offers_that_a_crashed_mirror_withdraws() {
+    let scenario = "title = 't'\nduration = '3s'\nbrokers = 1
+        topic = [{ name = 'in', replicas = [1] }, { name = 'out', replicas = [1] }]
+        producer = [{ name = 'app', topic = 'in', rate = '50/s' }]
+        mirror = [{ name = 'copy', source = 'in', target = 'out', target.latency = '60ms' }]
+        fault = [{ name = 'dies', kind = 'mirror-crash', at = '2s' }]";
+    let lab = Lab::new();
+    lab.write("s.toml", scenario);
+    run_in(&lab, "replay s.toml --out o");
+    let offered = |file| -> u64 {
+        let rows = lab.rows(file).into_iter();
+        rows.map(|row| row["records_offered"].parse::<u64>().unwrap())
+            .sum()
+    };
+    assert_eq!(offered("o/overview.csv"), offered("o/summary.csv"));
+}
+
+#[test]
 fn an_expectation_covers_a_missing_leader_or_unread_records() {
     let lab = Lab::with_files_of(FOLDER);
     for (file, holds) in [
@@ -495,4 +542,46 @@ fn a_search_lists_the_users_checks_before_the_bugs_of_kafka() {
         Some("✗ no outage lasts longer than 15 s (mine.toml:8)")
     );
     got.out_has("of Kafka that isrlab lists");
+}
+
+/// Replays a scenario with two brokers and these `lines`.
+fn replay_two_brokers(lines: &[&str]) -> Got {
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        format!("title = 't'\nbrokers = 2\n{}", lines.join("\n")),
+    );
+    lab.run_line("isrlab replay s.toml --no-files")
+}
+
+#[test]
+fn a_consumer_of_stored_records_that_has_not_caught_up_is_named() {
+    replay_two_brokers(&[
+        "duration = '1s'",
+        "open.ended = true",
+        "topic = [{ name = 'a', replicas = [1], size = '1MB' }]",
+        "consumer = [{ name = 'c', rate = '10/s', auto.offset.reset = 'earliest' }]",
+    ])
+    .out_has("A consumer had not caught up");
+}
+
+#[test]
+fn an_invariant_that_was_not_tested_covers_no_outage() {
+    replay_two_brokers(&[
+        "duration = '15s'",
+        "topic = [{ name = 'a', replicas = [1, 2] }]",
+        "producer = [{ name = 'p', rate = '1/s' }]",
+        "fault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s' }]",
+        "invariant = [{ name = 'i', premise = 'faults > 5', condition = 'writable' }]",
+    ])
+    .out_has("a partition had an outage");
+}
+
+#[test]
+fn a_violation_by_a_known_bug_needs_no_experiments() {
+    let options = "--profile kafka-4.1 --require committed-is-kept --no-files --format json";
+    Lab::new()
+        .run_line(&format!("isrlab replay new-disk-clears-elr {options}"))
+        .code(1)
+        .out_lacks("\"untried\"");
 }

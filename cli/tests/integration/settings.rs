@@ -638,3 +638,34 @@ fn the_utf_16_of_windows_powershell_is_read_or_named() {
         .code(2)
         .err_has("is in UTF-16");
 }
+
+#[test]
+fn a_logged_default_that_other_settings_overrule_is_corrected() {
+    for (logged, in_scenario, corrected) in [
+        (
+            "acks = 1\n\tenable.idempotence = true",
+            "enable.idempotence = true",
+            "enable.idempotence=false",
+        ),
+        (
+            "delivery.timeout.ms = 120000\n\tlinger.ms = 5\n\trequest.timeout.ms = 150000",
+            "delivery.timeout.ms = 200000",
+            "delivery.timeout.ms=150005",
+        ),
+    ] {
+        let lab = Lab::new();
+        let rate = "rate = \"5/s\"";
+        let scenario = SCENARIO.replace(rate, &format!("{rate}\n{in_scenario}"));
+        lab.write("t.toml", scenario);
+        let log = format!(
+            "[2027-01-04 10:00:00,000] INFO ProducerConfig values: \n\t{logged}\n \
+             (org.apache.kafka.clients.producer.ProducerConfig)\n\
+             [2027-01-04 10:00:00,100] INFO Kafka version: 3.0.0 (org.apache.kafka.common.utils.AppInfoParser)\n"
+        );
+        lab.write("producer.log", log);
+
+        replay(&lab, "producer.log")
+            .code(0)
+            .err_has(&format!("default producer.app.{corrected} replaces"));
+    }
+}

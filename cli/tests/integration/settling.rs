@@ -321,3 +321,22 @@ fn a_limit_applies_to_the_whole_wait() {
     run("replay p99-of-survivors.toml --strict --set min.insync.replicas=3").code(1);
     run("replay gate.toml --strict --set min.insync.replicas=3 --duration 15s").code(1);
 }
+
+#[test]
+fn the_fault_that_causes_an_allowed_loss_is_no_later_fault() {
+    let lab = Lab::new();
+    let scenario = r#"title = "The only copy is lost for good"
+duration = "30s"
+brokers = 1
+compare = "kafka-4.4"
+allow = ["disk-loss"]
+topic = [{ name = "events", replicas = [1] }]
+producer = [{ name = "app", rate = "10/s" }]
+fault = [{ name = "disk", kind = "disk-loss", broker = 1, at = "5s" }]
+"#;
+    lab.write("s.toml", scenario);
+    run_in(&lab, "replay s.toml --strict --no-files")
+        .code(0)
+        .out_has("records lost 50 of 50")
+        .out_lacks(CUT_SHORT);
+}

@@ -168,8 +168,8 @@ impl LoggedElection {
 pub struct LoggedBrokerChange {
     /// The time of the first line about the change; `None` if that line has no time.
     pub time_ms: Option<i64>,
-    /// The id of the affected broker, which need not be the writer of the line.
-    pub broker: i32,
+    /// The id of the affected broker, which need not be the writer of the line; `None` if the logs do not show it.
+    pub broker: Option<i32>,
     /// The state that the broker entered.
     pub kind: BrokerChangeKind,
 }
@@ -533,7 +533,7 @@ impl<'a> BrokerLines<'a> {
         }
         Some(LoggedBrokerChange {
             time_ms: entry.time(),
-            broker,
+            broker: Some(broker),
             kind,
         })
     }
@@ -577,8 +577,14 @@ impl LoggedHistory {
                     history.brokers.extend(change);
                 }
                 &LogEvent::Writer(kind) => {
-                    let writer = input.only_writer(entry.file);
-                    let change = writer.and_then(|broker| broker_lines.add(broker, kind, entry));
+                    let change = match input.only_writer(entry.file) {
+                        Some(broker) => broker_lines.add(broker, kind, entry),
+                        None => Some(LoggedBrokerChange {
+                            time_ms: entry.time(),
+                            broker: None,
+                            kind,
+                        }),
+                    };
                     history.brokers.extend(change);
                 }
                 LogEvent::Version(version) => {

@@ -102,7 +102,7 @@ const EVENTS: &[(&str, Parser)] = &[
     ("state changed to (Leader:", line::leader_and_isr),
     ("There's potential data loss", line::unclean_election),
     ("failed to change state for", line::election_failed),
-    ("initiated state change for", line::election_failed),
+    ("nitiated state change for", line::election_failed),
     ("ewly added brokers: ", line::sessions),
     ("Shutting down broker ", |text| broker(text, ShuttingDown)),
     ("Deletion of topic ", line::deletion),

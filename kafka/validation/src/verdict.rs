@@ -315,7 +315,7 @@ impl<'a> RequiredEvents<'a> {
         // The changes are in order of time, so the map keeps the last one of each broker.
         let last: BTreeMap<_, _> = changes.map(|change| (change.broker, change)).collect();
         let is_live = |id: &i32| {
-            last.get(id).is_some_and(|change| {
+            last.get(&Some(*id)).is_some_and(|change| {
                 change.kind == Unfenced && change.time_ms < Some(live_since_ms_max)
             })
         };
@@ -597,6 +597,12 @@ mod tests {
         let table = "[[expect]]\nthat = 'it'\nholds = 'isr_flaps == 0'";
         let miss = |run: &mut RealRun, _| run.faults[5].status = FaultStatus::NotTriggered;
         assert_eq!(exit_code(table, Strictness::Lenient, miss), 3);
+    }
+
+    #[test]
+    fn a_real_run_does_not_judge_one_topic() {
+        let table = "[[expect]]\nthat = 'it'\nof = 'topic orders'\nholds = 'records_lost == 0'";
+        assert_eq!(exit_code(table, Strictness::Strict, |_, _| ()), 3);
     }
 
     #[test]

@@ -252,7 +252,8 @@ impl fmt::Display for ClusterStep {
             write!(f, "-{}", number(broker))?;
         }
 
-        // A repeated proposal has its own lane, which needs its own name.
+        // After a timeout, the leader sends its AlterPartition request again on a new connection. Both copies can be
+        // in flight, so the number of timeouts says which copy this step delivers.
         if let ClusterStep::Deliver(lane) = self
             && let RequestChannel::AlterPartition(Generation(timeouts @ 1..)) = lane.channel
         {

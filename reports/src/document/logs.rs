@@ -690,7 +690,7 @@ impl<'a> View<'a> {
 
         self.table("brokers", "Broker events", rows, |table| {
             table
-                .text("broker", |(id, _)| id.to_string())
+                .text("broker", |(id, _)| broker(*id))
                 .text("events", |(_, changes)| self.broker_events(changes));
         })
     }

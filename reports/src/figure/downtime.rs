@@ -71,7 +71,7 @@ pub(super) fn logged(
         .history
         .brokers
         .iter()
-        .filter(|change| change.broker == broker);
+        .filter(|change| change.broker == Some(broker));
     let own =
         own.filter_map(|change| Some((observed::since_start(logs, change.time_ms?)?, change.kind)));
 

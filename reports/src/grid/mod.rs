@@ -232,6 +232,7 @@ impl<'a> Grid<'a> {
     /// Returns the metric that says how long replicas had to copy, if a limited resource or a throttle slowed them.
     ///
     /// That time would also span the time between several periods out of sync, so the removals then take its place.
+    /// Unless an operation moves the replicas, the time counts from the end of the fault: a stopped broker copies nothing.
     pub(crate) fn time_to_resync(&self) -> Option<Statistic> {
         let exceeds = |metric: MetricId, limit: f64| {
             let mut cells = self.results.cells.iter();
@@ -246,6 +247,10 @@ impl<'a> Grid<'a> {
             exceeds(MetricId::OutOfSyncPeriods, 1.0) && exceeds(MetricId::IsrFlaps, 0.0);
         let metric = if is_flapping {
             MetricId::IsrShrinks
+        } else if exceeds(MetricId::RecoveryAfterFaultsMs, 0.0)
+            && !exceeds(MetricId::OperationMs, 0.0)
+        {
+            MetricId::RecoveryAfterFaultsMs
         } else {
             MetricId::RecoveryMs
         };

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::ops::Range;
 
 use isrlab_sim::event::BrokerChangeKind::{
-    Fenced, Paused, Registered, ShutdownTimedOut, ShuttingDown, Stopped, Unfenced,
+    Fenced, Paused, Registered, Resumed, ShutdownTimedOut, ShuttingDown, Started, Stopped, Unfenced,
 };
 use isrlab_sim::event::{BrokerChange, Change, PartitionIndex, QuorumState, Scope};
 use isrlab_sim::spec::{ClusterSpec, Node, ProducerSpec};
@@ -88,6 +88,29 @@ impl<'a> RunFacts<'a> {
             .map(|&(name, _)| Reason::DuringFault(name.clone()))
             .collect()
     }
+
+    /// Returns the periods in which the broker with this id was stopped, paused or still starting.
+    fn downtime(&self, id: i32) -> Periods {
+        let broker = self.spec.brokers.iter().find(|broker| broker.id == id);
+        let startup_ns = broker.map_or(0, |broker| broker.startup_time.likely_max().as_nanos());
+
+        let mut periods = Vec::new();
+        let mut down_since = None;
+        for event in self.events.iter().filter(|event| event.broker == id) {
+            let until_ns = match event.kind {
+                Stopped | Paused => {
+                    down_since.get_or_insert(event.at_ns);
+                    continue;
+                }
+                Started => event.at_ns.saturating_add(startup_ns),
+                Resumed => event.at_ns,
+                _ => continue,
+            };
+            periods.extend(down_since.take().map(|since_ns| since_ns..until_ns));
+        }
+        periods.extend(down_since.map(|since_ns| since_ns..u64::MAX));
+        periods.into_iter().collect()
+    }
 }
 
 /// The facts of a run, as seen from one partition.
@@ -112,6 +135,42 @@ impl PartitionFacts<'_> {
 
     pub(super) fn brokers(&self) -> &[i32] {
         &self.run.log.layout.partitions[self.index].brokers
+    }
+
+    /// Returns the parts of `time` in which fewer than `min.insync.replicas` brokers of this partition were running.
+    pub(super) fn too_few_replicas_run(&self, time: &Range<u64>) -> Periods {
+        let brokers = self.brokers();
+        let downtimes = brokers.iter().map(|&id| self.run.downtime(id).within(time));
+        let downtimes = downtimes.collect_vec();
+        let periods = || downtimes.iter().flat_map(Periods::iter);
+        if periods().next().is_none() {
+            return Periods::from(0..0);
+        }
+
+        // The periods of one broker do not overlap, so each period that contains a time is another broker.
+        let spare = brokers.len().saturating_sub(self.min_isr_at(time.start));
+        let down_at = |at| periods().filter(|period| period.contains(&at)).count();
+        let bounds = periods().flat_map(|period| [period.start, period.end]);
+        let parts = bounds.sorted().tuple_windows();
+        parts
+            .filter(|&(start, _)| down_at(start) > spare)
+            .map(|(start, end)| start..end)
+            .collect()
+    }
+
+    fn min_isr_at(&self, at_ns: u64) -> usize {
+        let changes = self.run.log.changes.iter();
+        let earlier = changes.take_while(|(at, _)| at.as_nanos() <= at_ns);
+        let values = earlier.filter_map(|(_, change)| match *change {
+            Change::MinIsr { partition, value } if partition == self.index => Some(value),
+            _ => None,
+        });
+
+        let spec = self.run.spec;
+        let mut partitions = spec.topics.iter().flat_map(|topic| &topic.partitions);
+        let own = partitions.nth(self.index.index());
+        let initial = own.map_or(1, |own| own.min_isr(&spec.replication));
+        values.last().unwrap_or(initial) as usize
     }
 
     /// Returns whether writes to this partition do not need the node.

@@ -71,11 +71,12 @@ impl RunLog {
         let facts = RunFacts::new(self, spec, summary);
         let mut incidents = group_episodes(self.episodes(summary, &partitions, &facts));
 
-        let mut previous_end_ns = 0;
+        let mut earliest_ns = 0;
         for incident in &mut incidents {
             let time = Impact::of(&incident.episodes).time;
-            incident.events = events_of(&facts.events, &time, previous_end_ns);
-            previous_end_ns = time.end;
+            incident.events = events_of(&facts.events, &time, earliest_ns);
+            // An incident includes the events at its end, so the next one must not list them again.
+            earliest_ns = time.end + 1;
         }
         add_recoveries(&mut incidents, &facts.events);
         incidents
@@ -222,9 +223,9 @@ fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
 }
 
 /// Returns the first event of each kind for each broker involved in the incident during `time`.
-/// Events from before the end of the previous incident are ignored.
-fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Vec<BrokerEvent> {
-    let begin = time.start.saturating_sub(LOOKBACK_NS).max(previous_end_ns);
+/// Events before `earliest_ns` are ignored.
+fn events_of(all: &[BrokerEvent], time: &Range<u64>, earliest_ns: u64) -> Vec<BrokerEvent> {
+    let begin = time.start.saturating_sub(LOOKBACK_NS).max(earliest_ns);
     let mut events: Vec<BrokerEvent> = Vec::new();
     for &event in all
         .iter()

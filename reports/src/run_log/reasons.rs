@@ -278,8 +278,13 @@ fn oversized_batches(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
 
 /// Blames a missing controller for the time in which the partition needed an election or an ISR change. The quorum had
 /// no majority or no active controller, or an injected fault affected the controller.
+///
+/// While too few replicas are running, no controller could end the wait.
 fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
-    let blocked = analysis.blocked_by(|obstacle| obstacle != LeaderSlow);
+    let too_few = facts.too_few_replicas_run(&analysis.impact.time);
+    let blocked = analysis
+        .blocked_by(|obstacle| obstacle != LeaderSlow)
+        .without(&too_few);
     for &((from, until), state) in &facts.run.quorum_outages {
         let reason = match state {
             QuorumState::NoMajority => Reason::NoMajority,
@@ -733,8 +738,10 @@ fn faults(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     analysis.take_for_faults(faults, &periods_of(wanted));
 }
 
-/// Blames the latest fault of a mirror that writes to this partition, if `impact` has no other reason. The fault must
-/// overlap the period of `impact`, or may be earlier if records were duplicated.
+/// Explains an `impact` that has no reason yet by the latest fault of a mirror that writes to this partition.
+///
+/// The fault must normally overlap the impact. But a restarted mirror copies records again after its fault has ended,
+/// so an earlier fault also explains duplicates.
 fn mirror_fault(facts: &PartitionFacts<'_>, impact: &mut Impact) {
     if !impact.reasons.is_empty() {
         return;

@@ -354,6 +354,9 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
         Some(Cause::DiskLoss | Cause::PowerLoss | Cause::LastReplicaStanding)
     );
     let allowance = match &violation.allowed_by {
+        Some(_) if check.lost_every_copy() => {
+            " Faults destroyed records on every replica.".to_owned()
+        }
         Some(setting) => format!(" {setting} allows this."),
         None if is_destroyed && check.is(Property::CommittedIsKept) => {
             " But fewer than min.insync.replicas copies were destroyed, \

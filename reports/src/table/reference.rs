@@ -60,6 +60,7 @@ const EVENTS_INTRODUCTION: &str = "
 
 These are the rows of `events.csv`. Some fields need an explanation:
 
+- `replicas` lists those that left or joined, separated by `;`. Each looks like `broker=2 cause=lag-time known_leo=40 since_caught_up_ms=20000`. `isr_changes.csv` has these values as columns.
 - `by` is `leader` if the leader made the change. Otherwise it says what the controller did, such as `fence`.
 - `unclean` says that the new leader may lack committed records. If only a known bug made it eligible, `defect` names that bug.
 - A broker that `is_starting` accepts no connections yet.

@@ -57,7 +57,7 @@ fn facts(logs: &Logs) -> String {
         .history
         .brokers
         .iter()
-        .map(|change| format!("{}:{}", change.kind, change.broker));
+        .map(|change| format!("{}:{}", change.kind, known(change.broker.map(i64::from))));
     changes
         .chain(elections)
         .chain(truncations)

@@ -243,6 +243,16 @@ fn violation_check(
     if check.kind == CheckKind::Guarantee && found.allowed_by.is_some() {
         check.kind = CheckKind::AllowedLoss;
     }
+
+    // The check of the whole run adds up the partitions, so look at the losses of all of them.
+    let is_beyond_settings = findings.losses.iter().any(|loss| {
+        loss.destroyed_everywhere
+            && (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by)
+    });
+    let is_destroyed = matches!(found.allowed_by, Some(Allowance::DestroyedCopies(_)));
+    if found.property == Property::CommittedIsKept && is_destroyed && is_beyond_settings {
+        check.allowing_settings = Some(Vec::new());
+    }
     check
 }
 

@@ -221,10 +221,10 @@ impl RunRecord {
         let violated = self.checks.iter().filter(|check| check.has_violation());
         let causes = violated.clone().filter_map(|check| check.cause?.defect());
         let untested = self.checks.iter().filter(|check| check.lacks_test());
-        let values = self
-            .checks
-            .iter()
-            .filter_map(|check| Some((check.id.expectation()?, check.measurement.as_ref()?.value)));
+        let values = self.checks.iter().filter_map(|check| {
+            let measurement = check.measurement.as_ref()?;
+            Some((check.id.expectation()?, measurement.base_value()))
+        });
 
         RunDigest {
             seed: self.seed,

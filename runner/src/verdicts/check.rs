@@ -160,7 +160,7 @@ pub struct Check {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Box<Violation>>,
     /// Set if it failed because of losses that Kafka allows: the settings that allow them.
-    /// The list is empty if an operator has requested an unclean election.
+    /// The list is empty if an operator has requested an unclean election, or if faults destroyed every copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowing_settings: Option<Vec<Safeguard>>,
     /// The changes with which it holds. Only a failed total has them, after
@@ -359,6 +359,12 @@ impl Check {
         self.violation.as_ref()?.allowed_by.as_deref()
     }
 
+    /// Whether faults destroyed lost records on every replica, so that no setting is to blame.
+    pub fn lost_every_copy(&self) -> bool {
+        let is_fault = matches!(self.cause, Some(Cause::PowerLoss | Cause::DiskLoss));
+        is_fault && self.allowing_settings.as_ref().is_some_and(Vec::is_empty)
+    }
+
     /// Identifies the same check in other runs.
     pub fn key(&self) -> CheckKey<'_> {
         CheckKey {
@@ -464,7 +470,7 @@ pub struct RunDigest {
     pub(crate) violated: Vec<CheckId>,
     /// The checks that [lack a test](Check::lacks_test).
     pub(crate) untested: Vec<CheckId>,
-    /// The index and the value of each expectation that has a [`Measurement`].
+    /// The index and the [`Measurement::base_value`] of each expectation that has one.
     pub(crate) values: Vec<(usize, f64)>,
     /// The value of each of the [`PRICED`](crate::verdicts::harm::PRICED) metrics; 0 if it has none.
     pub(crate) harms: Vec<f64>,
@@ -485,13 +491,13 @@ impl RunDigest {
         self.violated.contains(id)
     }
 
-    /// Returns the value of the expectation with this index, in the unit of its limit.
-    pub(crate) fn value(&self, expectation: usize) -> Option<f64> {
+    /// Returns the value of the expectation with this index, in the unit of `quoted`.
+    pub(crate) fn value(&self, expectation: usize, quoted: &Measurement) -> Option<f64> {
         let (_, value) = self
             .values
             .iter()
             .find(|(index, _)| *index == expectation)?;
-        Some(*value)
+        Some(quoted.in_own_unit(*value))
     }
 }
 

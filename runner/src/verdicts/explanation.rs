@@ -77,6 +77,8 @@ pub struct BestAttempt {
     pub change: RunDifference,
     /// The number of seeds that ran with the change.
     pub runs: u64,
+    /// The number of those seeds in which the check still failed.
+    pub runs_failed: u64,
     /// The median of the failed runs without the change.
     pub before: Measurement,
     /// The median of the runs with the change.

@@ -32,6 +32,14 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
             to.retain(|node| *node != spec::Node::Controller);
         }
 
+        // Between sites, "controller" is the site of that name, and not whichever voter is active.
+        let mut named = table.from.iter().chain(&table.to);
+        let is_between_sites = !named.any(|node| matches!(node, Node::Broker(_)));
+        if is_between_sites && file.voters.contains(&Node::Controller) {
+            from.retain(|node| *node != spec::Node::Controller);
+            to.retain(|node| *node != spec::Node::Controller);
+        }
+
         for (place, voter) in file.voters.iter().zip(&quorum.voters) {
             // A voter in a broker's process is on that broker's side already.
             if matches!(place, Node::Broker(_)) {

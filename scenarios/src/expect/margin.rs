@@ -86,3 +86,27 @@ fn margin<Q: Quantity>(
         distance,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use isrlab_protocol::expression::Unit;
+
+    use super::*;
+    use crate::expect::metrics::RunQuantity;
+
+    #[test]
+    fn one_safe_operand_is_enough_for_or_but_not_for_and() {
+        // The value is 8, and the limits are 10 and 100.
+        let at_most = |limit| {
+            let value = Expression::Quantity(RunQuantity::Fault(0));
+            let operands = [value, Expression::Constant(limit, Unit::Count)];
+            Expression::Binary(Operator::AtMost, Box::new(operands))
+        };
+        for (operator, expected) in [(Operator::And, vec![2, 92]), (Operator::Or, vec![92])] {
+            let condition = Expression::Binary(operator, Box::new([at_most(100), at_most(10)]));
+            let margins = margins(&condition, &|_| Interval(8, 8));
+            let distances: Vec<_> = margins.iter().map(|margin| margin.distance).collect();
+            assert_eq!(distances, expected);
+        }
+    }
+}

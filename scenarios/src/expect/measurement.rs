@@ -30,10 +30,28 @@ pub struct Measurement {
 }
 
 impl Measurement {
-    /// Returns the distance of the value from the nearest limit, in [`unit`](Self::unit).
+    /// Returns the distance of the value from the nearest limit, in the unit of [`base_value`](Self::base_value).
     pub fn distance(&self) -> f64 {
         let distances = self.limits.iter().map(|limit| (self.value - limit).abs());
-        distances.fold(f64::INFINITY, f64::min)
+        distances.fold(f64::INFINITY, f64::min) * self.unit_size()
+    }
+
+    /// Returns the value, with a time in nanoseconds.
+    ///
+    /// Use it to compare runs. With `x <= 9s && x >= 500ms`, their [`unit`](Self::unit) depends on the limit that fails.
+    pub fn base_value(&self) -> f64 {
+        self.value * self.unit_size()
+    }
+
+    /// Converts a [`base_value`](Self::base_value) to the unit of this measurement.
+    pub fn in_own_unit(&self, base_value: f64) -> f64 {
+        base_value / self.unit_size()
+    }
+
+    /// Returns the nanoseconds in a unit of time, and 1 for any other unit.
+    fn unit_size(&self) -> f64 {
+        let length = unit_length(&self.unit).filter(|_| !self.unit.is_empty());
+        length.map_or(1.0, |length| length.as_nanos() as f64)
     }
 }
 
@@ -164,5 +182,10 @@ fn written_unit(text: &str) -> Option<(&str, SimDuration)> {
     let suffix = suffixes.filter(|suffix| !suffix.is_empty()).last();
 
     let suffix = suffix.unwrap_or("s");
-    Some((suffix, format!("1{suffix}").parse().ok()?))
+    Some((suffix, unit_length(suffix)?))
+}
+
+/// Returns the length of a unit such as `ms`; `None` if it is no unit of time.
+fn unit_length(suffix: &str) -> Option<SimDuration> {
+    format!("1{suffix}").parse().ok()
 }

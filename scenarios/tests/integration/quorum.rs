@@ -146,6 +146,17 @@ fn a_short_pause_keeps_the_controller_and_a_shutdown_hands_it_over() {
 }
 
 #[test]
+fn the_third_site_can_be_cut_off_alone() {
+    let site = "'partition', from = 'controller', for = '20s'";
+    let seen = run(DEDICATED, site, 1);
+    assert_eq!((seen.states, seen.fenced), (vec![Active], vec![]));
+
+    // A single broker is still cut off from the active controller.
+    let seen = run(DEDICATED, &format!("{site}, to = 2"), 1);
+    assert_eq!(seen.fenced[0].1, 2);
+}
+
+#[test]
 fn the_seed_picks_the_first_active_voter() {
     let first = |seed| {
         run(

@@ -202,8 +202,8 @@ pub struct LocalRoleChange {
 pub struct BrokerChange {
     /// The `broker.id`.
     pub broker: i32,
-    /// `stopped`, `halted`, `started`, `registration-refused`, `registered`, `fenced`, `unfenced`,
-    /// `shutting-down`, `paused` or `resumed`.
+    /// `stopped`, `halted`, `started`, `registration-refused`, `registration-timed-out`, `registered`, `fenced`,
+    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused` or `resumed`. Real logs can also have `start-failed`.
     #[schemars(with = "String")]
     pub kind: BrokerChangeKind,
 }

@@ -102,6 +102,8 @@ pub enum RecordEvent {
         partition: PartitionIndex,
         /// The first offset that it wants, whether or not the log still has it.
         from: Offset,
+        /// The offset at which it continues. It is above `from` if the consumer skips records.
+        resumes_at: Offset,
     },
     /// A mirror has polled a span of its source. It sends the records as those of `stream` from the
     /// number `first` on. Without `first`, the offsets hold no records to copy.

@@ -27,7 +27,7 @@ pub struct RecordCounts {
     pub diverged: u64,
 }
 
-/// Counts of records, summed over all consumers.
+/// Counts of records, summed over all consumers. Only `missed` and `expired` count each record once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadCounts {
     /// All records received, including `again`.
@@ -36,7 +36,7 @@ pub struct ReadCounts {
     pub again: u64,
     /// Records of the final log that a consumer skipped between its first and its latest record, and all `expired`.
     pub missed: u64,
-    /// Records that a consumer wanted, and that retention deleted before it read them.
+    /// Records that a consumer wanted, and that retention deleted before it read or skipped them.
     pub expired: u64,
     /// Records that were read, and are not in the final log.
     pub lost: u64,

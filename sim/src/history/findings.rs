@@ -193,6 +193,8 @@ pub struct LostRecords {
     pub cause: Cause,
     /// The setting that allows the loss; `None` if it breaks a guarantee.
     pub allowed_by: Option<Allowance>,
+    /// Faults destroyed some of them on every replica, so no value of `min.insync.replicas` protects them.
+    pub destroyed_everywhere: bool,
 }
 
 /// Records that a leader appended although its log had them.

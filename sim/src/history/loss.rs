@@ -223,6 +223,11 @@ impl<'a> Loss<'a> {
             .len() as u32
     }
 
+    /// Whether faults destroyed the records on every replica.
+    pub(super) fn is_destroyed_everywhere(&self) -> bool {
+        self.destroyed_copies() as usize == self.replicas.broker_count()
+    }
+
     /// Returns the lowest effective `min.insync.replicas` between the write and the loss.
     fn guaranteed_copies(&self) -> Option<u32> {
         let changes = self.replicas.min_isr_spans.iter().filter(|change| {

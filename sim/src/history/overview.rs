@@ -151,6 +151,17 @@ impl Overview {
         &mut self.intervals[index]
     }
 
+    /// Takes back the offer of records that a mirror will read again.
+    pub(super) fn withdraw(&mut self, offered_at: SimTime, records: u32) {
+        let totals = self.at(offered_at);
+        let rest = u64::from(records).saturating_sub(totals.offered);
+        totals.offered = totals.offered.saturating_sub(records.into());
+
+        // An offer at the very end of the load can belong to the time in which the run settles.
+        let current = self.current();
+        current.offered = current.offered.saturating_sub(rest);
+    }
+
     /// Counts a wait in the interval of its offer. It does not need [`Overview::advance`].
     #[inline]
     pub(super) fn add_wait(&mut self, offered_at: SimTime, wait: SimDuration, records: u32) {

@@ -54,6 +54,13 @@ impl Reader {
         self.read(span);
     }
 
+    /// Adds the records of `spans` that `reader` has not read.
+    pub(crate) fn add_unread(&mut self, spans: impl Iterator<Item = Span>, reader: &Reader) {
+        for unread in spans.flat_map(|span| span.without(reader.spans())) {
+            self.add(unread);
+        }
+    }
+
     pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
         self.spans.iter().copied()
     }

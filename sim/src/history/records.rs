@@ -50,6 +50,17 @@ fn add_burst(bursts: &mut Vec<Burst>, now: SimTime, records: u64) {
     }
 }
 
+/// The records of one partition that one consumer wanted to read.
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    /// The lowest offset that it has wanted.
+    pub from: Offset,
+    /// The offset at which it started, or to which it last jumped.
+    resumed_at: Offset,
+    /// The records that retention deleted before the consumer skipped them. It may have read some of them.
+    pub expired: Reader,
+}
+
 /// The logs of one partition, and what clients wrote to it and read from it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionHistory {
@@ -67,8 +78,8 @@ pub(super) struct PartitionHistory {
     pub expired: Reader,
     /// Each consumer's index and its reads, sorted by that index.
     pub readers: Vec<(u32, Reader)>,
-    /// By the index of a consumer: the lowest offset that it has wanted.
-    pub wanted: BTreeMap<u32, Offset>,
+    /// The records that each consumer wanted, by its index.
+    pub wanted: BTreeMap<u32, Wanted>,
     /// Batches with acks=0 that no broker appended.
     pub discarded: Vec<Burst>,
     /// Records that a leader appended although its log had them.
@@ -82,6 +93,27 @@ impl PartitionHistory {
             authors: Authors::new(partitions),
             replicas: Replicas::new(&info.brokers, info.min_insync_replicas),
             ..Self::default()
+        }
+    }
+
+    /// Records that a consumer wanted the records at `from`, and continues at `resumed_at`.
+    fn want(&mut self, consumer: u32, from: Offset, resumed_at: Offset) {
+        let wanted = self.wanted.entry(consumer).or_insert(Wanted {
+            from,
+            resumed_at,
+            expired: Reader::default(),
+        });
+        wanted.from = from.min(wanted.from);
+        wanted.resumed_at = resumed_at;
+    }
+
+    /// Records that retention deleted `span`.
+    fn expire(&mut self, span: Span) {
+        self.expired.add(span);
+        for wanted in self.wanted.values_mut() {
+            if let Some(not_skipped) = span.clip(wanted.resumed_at, Offset::MAX) {
+                wanted.expired.add(not_skipped);
+            }
         }
     }
 
@@ -225,11 +257,8 @@ impl HistoryChecker {
                 consumer,
                 partition,
                 from,
-            } => {
-                let wanted = &mut self.partitions[partition].wanted;
-                let lowest = wanted.entry(consumer).or_insert(from);
-                *lowest = from.min(*lowest);
-            }
+                resumes_at,
+            } => self.partitions[partition].want(consumer, from, resumes_at),
             RecordEvent::Forwarded {
                 stream,
                 first,
@@ -240,9 +269,7 @@ impl HistoryChecker {
             }
 
             RecordEvent::Stored { partition, span } => self.add_stored(partition, span),
-            RecordEvent::Expired { partition, span } => {
-                self.partitions[partition].expired.add(span);
-            }
+            RecordEvent::Expired { partition, span } => self.partitions[partition].expire(span),
 
             RecordEvent::Appended {
                 replica,
@@ -391,6 +418,7 @@ impl HistoryChecker {
             self.findings.producers[stream.producer as usize]
                 .records
                 .offered -= u64::from(records);
+            self.findings.overview.withdraw(offer.at, records);
             return;
         }
 
@@ -510,6 +538,9 @@ impl HistoryChecker {
                     .record(Property::OutcomeInTime, evaluation, now, partition);
             }
 
+            if outcome == Outcome::Withdrawn {
+                self.findings.overview.withdraw(offer.at, offer.records);
+            }
             if is_mirror {
                 return;
             }

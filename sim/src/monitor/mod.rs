@@ -588,6 +588,7 @@ impl Monitor {
                         consumer,
                         partition,
                         from,
+                        resumes_at: to,
                     });
                 }
             }

@@ -17,7 +17,7 @@ use isrlab_protocol::controller::kraft::{PartitionState, RestartRule};
 use isrlab_protocol::controller::{
     BrokerIndex, ControllerOperation, ControllerRules, PartitionIndex,
 };
-use isrlab_protocol::node::{LogShortening, REPLICAS_MAX, Replica, Symptom};
+use isrlab_protocol::node::{LogShortening, Replica, Symptom};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Offset, ReplicaSet, ReplicaSlot};
 
@@ -43,9 +43,8 @@ pub(super) struct Suspects {
     cleared_by_new_disk: ReplicaSet,
     /// The replicas that the ELR lacks because partition 0 has too few replicas.
     capped_elr: ReplicaSet,
-    /// By slot: the partition epochs of its latest stay in the ELR.
-    /// The range ends at `i32::MAX` while the replica is still a member.
-    elr_epochs: [Range<i32>; REPLICAS_MAX],
+    /// Each new ELR with its partition epoch, oldest first. A leader can act on an epoch long after it has ended.
+    elr_changes: Vec<(i32, ReplicaSet)>,
     /// The controller has raised `min.insync.replicas` in this run.
     has_raised_min_isr: bool,
 }
@@ -74,14 +73,11 @@ impl Suspects {
         }
     }
 
-    /// Notes which replicas join or leave the ELR in this partition epoch.
-    fn track_elr_stays(&mut self, old_elr: ReplicaSet, new_elr: ReplicaSet, partition_epoch: i32) {
-        for slot in new_elr.without(old_elr).iter() {
-            self.elr_epochs[slot] = partition_epoch..i32::MAX;
-        }
-        for slot in old_elr.without(new_elr).iter() {
-            self.elr_epochs[slot].end = partition_epoch;
-        }
+    /// Returns the ELR that the controller had in this partition epoch.
+    fn elr_in(&self, partition_epoch: i32) -> ReplicaSet {
+        let mut changes = self.elr_changes.iter();
+        let latest = changes.rfind(|&&(epoch, _)| epoch <= partition_epoch);
+        latest.map_or(ReplicaSet::EMPTY, |&(_, elr)| elr)
     }
 
     /// Returns the fact without which the replica in `slot` would not have been elected in `change`.
@@ -247,7 +243,9 @@ impl Monitor {
         }
         suspects.capped_elr = suspects.capped_elr.intersection(replicas).without(isr);
 
-        suspects.track_elr_stays(record.elr, elr, state.partition_epoch);
+        if elr != record.elr {
+            suspects.elr_changes.push((state.partition_epoch, elr));
+        }
 
         let still_in_elr = suspects.removed_elr.intersection(elr);
         let unassigned = elr.without(replicas);
@@ -314,10 +312,14 @@ impl Monitor {
             && config.profile.controller.allows_stale_min_isr()
             && !state.is_under_min_isr(&settings)
         {
-            for slot in state.replicas().without(state.isr()).iter() {
-                if suspects.elr_epochs[slot].contains(&leader.partition_epoch()) {
-                    report(slot, Clue::CommittedWithOldMinIsr);
-                }
+            let elr = suspects.elr_in(leader.partition_epoch());
+            for slot in state
+                .replicas()
+                .without(state.isr())
+                .intersection(elr)
+                .iter()
+            {
+                report(slot, Clue::CommittedWithOldMinIsr);
             }
         }
     }

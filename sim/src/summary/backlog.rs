@@ -28,6 +28,8 @@ use isrlab_protocol::Offset;
 /// A record is overdue after this time, plus twice `Backlog::cycle`.
 /// A shorter time would detect a slow reader sooner, but could mistake records in flight for a backlog.
 const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
+/// A shorter time without a finished record is not worth reporting. A failover alone takes about this long.
+const LONG_PAUSE: SimDuration = SimDuration::from_secs(10);
 
 /// The state of a reader in the latest sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +81,8 @@ pub struct Backlog {
     busy_period: Option<(SimTime, SimTime)>,
     /// The time of the last sample in which `finished` rose, or that followed an empty backlog.
     moved_at: SimTime,
+    /// The longest time in which the reader had records, but finished none.
+    longest_pause: SimDuration,
     /// The position of the oldest unprocessed record.
     oldest_position: Offset,
     /// The samples whose records still wait, oldest first. Their ends strictly ascend.
@@ -208,6 +212,9 @@ impl Backlog {
             self.busy_period = Some((busy_since, at));
         }
         // A reader that had nothing to do was not stuck.
+        if !was_empty {
+            self.longest_pause = self.longest_pause.max(at - self.moved_at);
+        }
         if was_empty || has_finished_more {
             self.moved_at = at;
         }
@@ -220,6 +227,13 @@ impl Backlog {
 
     fn is_overdue(&self, wait: SimDuration) -> bool {
         wait > self.cycle * 2 + IN_FLIGHT_MIN
+    }
+
+    /// Returns the longest time in which the reader had records but finished none, if that exceeds 10 s.
+    ///
+    /// No record need be overdue in that time, because the slowest member of a share group sets the group's cycle.
+    pub fn long_pause(&self) -> Option<SimDuration> {
+        (self.longest_pause > LONG_PAUSE).then_some(self.longest_pause)
     }
 
     /// Returns the longest time for which the reader was behind without a break.

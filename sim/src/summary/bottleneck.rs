@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use super::RunSummary;
-use crate::engine::SimDuration;
+use crate::engine::{SimDuration, SimTime};
 use crate::event::{Resource, ResourceUsage};
 
 /// A shorter time at the limit is no bottleneck, because one large response can cause it.
@@ -44,6 +44,8 @@ pub struct Bottleneck {
     pub kind: LimitKind,
     /// The total time for which it was the limit.
     pub time: SimDuration,
+    /// When it first was the limit.
+    pub first_at: SimTime,
     /// The Kafka setting that raises the limit. A socket buffer has two, joined by "and".
     pub setting: Option<String>,
 }
@@ -60,6 +62,7 @@ impl RunSummary {
                 name: usage.resource.to_string(),
                 kind: LimitKind::of(&usage.resource),
                 time: SimDuration::from_nanos(usage.full_ns),
+                first_at: usage.first_full.unwrap_or_default(),
                 setting,
             }
         });
@@ -68,6 +71,7 @@ impl RunSummary {
             name: format!("the {} throttle of broker {}", usage.side, usage.broker),
             kind: LimitKind::Throttle,
             time: SimDuration::from_nanos(usage.limited_ns),
+            first_at: usage.first_limited.unwrap_or_default(),
             setting: Some(format!("{}.replication.throttled.rate", usage.side)),
         });
         let throttles = throttles.filter(|throttle| throttle.time >= TIME_MIN);

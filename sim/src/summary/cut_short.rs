@@ -24,7 +24,7 @@ pub enum CutShort {
     Outage(PartitionIndex),
     /// Records were still waiting, although they were not late yet.
     Records,
-    /// The partition has committed records, and ended without a leader.
+    /// The partition ended without a leader, although it has committed records or a broker was about to lead it.
     NoLeader(PartitionIndex),
     /// This reader, such as `consumer c`, never caught up.
     Backlog(String),

@@ -252,6 +252,8 @@ pub struct ThrottleUsage {
     pub side: ThrottleSide,
     /// Nanoseconds in which the quota was exceeded while a throttled replica was not in sync.
     pub limited_ns: u64,
+    /// When that first happened.
+    pub first_limited: Option<SimTime>,
 }
 
 /// How often producers saw each error.

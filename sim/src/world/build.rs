@@ -408,6 +408,7 @@ impl Cluster {
                     consumer,
                     partition: PartitionIndex(index),
                     from,
+                    resumes_at: from,
                 };
                 observer.emit(SimTime::ZERO, wanted);
             }

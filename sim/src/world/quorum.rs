@@ -99,11 +99,15 @@ impl Cluster {
     }
 
     /// Replaces the dedicated voters on one side of a cut with the controller, if that side has the majority.
+    /// A minority with no other nodes on its side keeps its names.
     pub(super) fn with_controller(&self, mut side: Vec<Node>) -> Vec<Node> {
         if self.spec.quorum.has_majority(|_, node| side.contains(node)) {
             side.push(Node::Controller);
         }
-        side.retain(|node| !matches!(node, Node::Voter(_)));
+        let is_voter = |node: &Node| matches!(node, Node::Voter(_));
+        if !side.iter().all(is_voter) {
+            side.retain(|node| !is_voter(node));
+        }
         side
     }
 

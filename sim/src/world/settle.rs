@@ -190,16 +190,28 @@ impl Cluster {
     fn unsettled_partitions(&self) -> impl Iterator<Item = CutShort> {
         view!(self).partitions().filter_map(|partition| {
             let state = self.controller.state().partition(partition)?;
+            // A starting broker takes over a moment before it accepts connections.
+            let leader = self.acting_leader(partition);
+            let has_leader = leader.is_some_and(|host| self.brokers[host.broker].is_serving());
+
             // Only the next leader shows which records have survived.
-            if self.acting_leader(partition).is_none()
-                && self.environment.monitor.has_committed(partition)
-            {
+            let has_records = self.environment.monitor.has_committed(partition);
+            if !has_leader && (has_records || self.may_get_leader(partition, state.leader)) {
                 Some(CutShort::NoLeader(partition))
             } else {
                 let reason = CutShort::Reassignment(partition);
                 state.is_reassigning().then_some(reason)
             }
         })
+    }
+
+    /// Whether a replica's broker is still starting, or runs and is the `elected` leader.
+    fn may_get_leader(&self, partition: PartitionIndex, elected: Option<BrokerIndex>) -> bool {
+        (0..self.brokers.len() as u16)
+            .map(BrokerIndex)
+            .filter(|&broker| self.brokers[broker].is_running())
+            .filter(|&broker| !self.brokers[broker].is_serving() || elected == Some(broker))
+            .any(|broker| self.host_on(broker, partition).is_some())
     }
 
     /// Returns the time of the earliest contact that shows that a node is not silent. The node

@@ -40,6 +40,7 @@ impl Cluster {
                 broker: spec.id,
                 side,
                 limited_ns: broker.throttled_time(side).as_nanos(),
+                first_limited: broker.first_throttled_at(side),
             })
         });
         usages.filter(|usage| usage.limited_ns > 0).collect()

@@ -257,11 +257,11 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
         _ => String::new(),
     };
 
-    // With one follower, `coverage_warnings` would give the opposite advice.
     let mut options = vec!["--writes 1", "--start established"];
     if tasks.iter().any(|task| task.setting.lag > 2) {
         options.insert(0, "--lag 2");
     }
+    // One follower cannot test a rule or invariant that counts replicas, so do not suggest it then.
     if !tasks.iter().any(|task| needs_two_followers(&task.setting)) {
         options.push("--followers 1");
     }

@@ -84,13 +84,31 @@ fn main_bottleneck(run: &RunDetails) -> Vec<String> {
         return Vec::new();
     }
 
-    let setting = human::in_brackets("", longest.setting.iter());
-    let clause = format!(
-        "the main bottleneck was {}{setting}, for {}",
-        longest.name,
-        measured(ms(longest.time.as_nanos()))
-    );
+    // A copy passes the throttles of both sides. If both held it back, their times do not show which set its pace.
+    let other_side = bottlenecks(run).find(|other| {
+        let are_throttles = [longest.kind, other.kind] == [LimitKind::Throttle; 2];
+        are_throttles && other.setting != longest.setting && !is_higher_throttle(run, other)
+    });
+    let clause = match other_side {
+        Some(other) => format!(
+            "throttles on both sides held back the copies: {}; and {}",
+            describe(&longest),
+            describe(&other)
+        ),
+        None => format!("the main bottleneck was {}", describe(&longest)),
+    };
     chain!([clause], buffer_advice([longest])).collect()
+}
+
+/// Names a bottleneck and its setting, and says for how long and from when it was the limit.
+fn describe(bottleneck: &Bottleneck) -> String {
+    format!(
+        "{}{}, for {}, first at {}",
+        bottleneck.name,
+        human::in_brackets("", bottleneck.setting.iter()),
+        measured(ms(bottleneck.time.as_nanos())),
+        human::moment(ms(bottleneck.first_at.as_nanos()))
+    )
 }
 
 /// Whether a bottleneck is the higher one of the two replication throttles.

@@ -13,7 +13,7 @@ use itertools::{Itertools, chain};
 
 use crate::document::{Block, Entry, Headline, Item, Mark, Section};
 use crate::group::{grouped, grouped_by};
-use crate::human::{capitalized, counted, listed, plural};
+use crate::human::{capitalized, counted, joined, listed, plural};
 use crate::wording::{self, Among};
 
 /// More of the user's checks than this share one line if they held.
@@ -332,7 +332,7 @@ fn unpromised(results: &PlanResults) -> Vec<String> {
         let under = if profiles.len() == results.plan.profiles.len() {
             String::new()
         } else {
-            format!(" under {}", listed(profiles))
+            format!("under {}", listed(profiles))
         };
         let reasons = listed(
             group
@@ -348,7 +348,7 @@ fn unpromised(results: &PlanResults) -> Vec<String> {
     for ((under, reasons), properties) in grouped(properties_by_situation) {
         let violations = properties
             .iter()
-            .map(|property| capitalized(property.violation()))
+            .map(|property| capitalized(&joined(&under, ", ", property.violation())))
             .join(". ");
         let names = listed(properties.iter().map(|property| property.name()));
         let subject = match properties.len() {
@@ -356,7 +356,7 @@ fn unpromised(results: &PlanResults) -> Vec<String> {
             _ => format!("the properties {names} are"),
         };
         sentences.push(format!(
-            "{violations}. That is no violation{under}: {subject} {reasons}."
+            "{violations}. That does not fail the run, because {subject} {reasons}."
         ));
     }
     sentences

@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{BrokerChangeKind, Change};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
@@ -95,7 +96,26 @@ pub(crate) fn longest_outage(
     if let Some(producers) = only_some {
         text += &format!(". {}", human::capitalized(&producers.clause(&[])));
     }
+
+    // Without this, the reader cannot tell how an outage can be longer than the load.
+    if let Some(start) = open_since(run, episode) {
+        let start = human::measured(ms(start.as_nanos()));
+        text += &format!(
+            ". The outage began at {start}, and had not ended when isrlab stopped waiting"
+        );
+    }
     Some(text)
+}
+
+/// Returns the start of the longest outage of an episode, if that outage never ended.
+fn open_since(run: &RunDetails, episode: &Episode) -> Option<SimTime> {
+    let mut names = run.log.layout.partitions.iter();
+    let index = names.position(|name| name.to_string() == episode.partition)?;
+    let timeline = run.summary.history.outages.observed.partitions.get(index)?;
+    // Only the last outage of a partition can be open.
+    let last = timeline.listed().last()?;
+    let is_longest = last.length().as_nanos() == episode.impact.unavailable_ns;
+    (episode.impact.is_open && is_longest).then_some(last.from)
 }
 
 /// Says when and why the first broker of a run gave up, without the final full stop.

@@ -45,7 +45,10 @@ fn describe(backlog: &Backlog) -> String {
     match backlog.progress() {
         BacklogState::KeepsUp(_) if backlog.records_max == 0 => "no backlog".into(),
         BacklogState::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
-        BacklogState::KeepsUp(None) => "keeps up".into(),
+        BacklogState::KeepsUp(None) => match backlog.long_pause() {
+            Some(pause) => format!("stalled for {}", time(SimTime::ZERO + pause)),
+            None => "keeps up".into(),
+        },
         BacklogState::Behind if backlog.growth_per_s() > 0.0 => "falls further behind".into(),
         BacklogState::Behind if backlog.growth_per_s() < 0.0 => "is catching up".into(),
         BacklogState::Behind => "is behind".into(),
@@ -240,6 +243,26 @@ fn late_acknowledgements_note(run: &RunDetails) -> Vec<String> {
          or retention, a failover or an offset reset had dropped them",
         human::counted(refused, "record")
     )]
+}
+
+/// Returns a clause for each share group that stalled in a partition. A partition that ends behind is left to the table.
+pub(crate) fn stalls(run: &RunDetails) -> Vec<String> {
+    let readers = run.end_of_load().lag.readers.iter();
+    let groups = readers.filter(|(_, reader)| !reader.is_mirror());
+    let clauses = groups.filter_map(|(name, group)| {
+        let (pause, index) = group
+            .partitions
+            .iter()
+            .filter(|partition| !partition.backlog.progress().is_behind())
+            .filter_map(|partition| Some((partition.backlog.long_pause()?, partition.index)))
+            .max()?;
+        Some(format!(
+            "the share group {name} had a backlog in {}, but finished no record there for {}",
+            run.log.layout.partitions[index],
+            time(SimTime::ZERO + pause)
+        ))
+    });
+    clauses.collect()
 }
 
 /// Returns a clause for each reason why share groups never completed some records.

@@ -215,6 +215,7 @@ fn events(results: &PlanResults, details: &Details) -> Section {
         details.clauses(incidents::random_brokers),
         incidents::broker_timeout(details),
         incidents::rare_heartbeats(details),
+        details.clauses(lag::stalls),
         lag::unprocessed(details)
     );
     let of_run = clauses.map(|clause| human::joined(run.trim_start(), ", ", &clause));
@@ -297,6 +298,7 @@ impl Subject {
         } else if readers
             .iter()
             .any(|reader| reader.backlog.progress().is_behind() || reader.unprocessed() > 0)
+            || !details.clauses(lag::stalls).is_empty()
         {
             Subject::Backlogs
         } else if !readers.is_empty() {

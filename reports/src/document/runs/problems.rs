@@ -131,7 +131,9 @@ pub(super) fn also(results: &PlanResults, problem: &Problem<'_>, other: &Group<'
 /// Like [`excuse`], but names the setting that allows the violation. A line `also` has no `why` of its own.
 fn detailed_excuse(results: &PlanResults, total: &CheckTotal) -> String {
     match total.check.allowed_by() {
-        Some(setting) if total.outcome == Outcome::Tolerated => format!(", which {setting} allows"),
+        Some(setting) if total.outcome == Outcome::Tolerated && !total.check.lost_every_copy() => {
+            format!(", which {setting} allows")
+        }
         _ => excuse(results, total).to_owned(),
     }
 }
@@ -300,11 +302,15 @@ fn why(check: &Check) -> String {
     };
 
     let mut text = match check.allowed_by() {
+        Some(_) if check.lost_every_copy() => format!(
+            "Faults destroyed records on every replica, so no value of min.insync.replicas helps (cause: {label})."
+        ),
         Some(setting) if setting == label => format!("{setting} allows that."),
         // The setting only withdraws the guarantee. Another version does no such harm with the same setting.
         Some(_) if cause.is_known_bug() => format!("{label}."),
         Some(setting) => format!("{setting} allows that (cause: {label})."),
-        // The explanation of an unknown cause says that it is unknown, unless an experiment has named a rule.
+        // The explanation below already says that the cause is unknown. If the user's rule is to blame, the label
+        // names that rule instead, and the next arm prints it.
         None if cause == Cause::Unknown && label == cause.name() => String::new(),
         None if cause == Cause::Unknown => format!("The cause is {label}."),
         None => format!("{label}."),

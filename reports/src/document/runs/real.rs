@@ -35,7 +35,10 @@ const LABELS: &[(&str, &str)] = &[
     ("fenced_first_ms", "first fencing"),
     ("unfenced_last_ms", "last unfencing"),
     ("isr_expand_last_ms", "last expand"),
-    ("isr_shrinks_by_leader", "ISR shrinks by leaders"),
+    (
+        "isr_shrinks_by_leader",
+        "shrink events by leaders (1+ replicas each)",
+    ),
     ("isr_removed_brokers", "brokers that left an ISR"),
     ("isrs_at_end", "final ISRs"),
     ("under_replicated_ms", "time with a reduced ISR, sum"),

@@ -6,11 +6,19 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use tempfile::TempPath;
 
 use super::temporary_file;
 use crate::RunError;
+
+/// Windows cannot replace a file that another program has open, as a virus scanner briefly does. It then reports
+/// `ERROR_ACCESS_DENIED` or `ERROR_SHARING_VIOLATION`.
+const IN_USE_ERRORS: &[i32] = if cfg!(windows) { &[5, 32] } else { &[] };
+/// With [`RETRY_PAUSE`], this waits for about a second.
+const RETRIES_MAX: u32 = 100;
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// A temporary file that gets its name in [`commit`](Self::commit). Only the system's own streams, such as
 /// `/dev/null` and `/dev/fd/3`, are written to directly.
@@ -64,10 +72,11 @@ impl AtomicFile {
     pub fn commit(mut self) -> Result<(), RunError> {
         let failed = RunError::io("write", &self.path);
         self.file.flush().map_err(failed)?;
-        if let Some(temporary) = self.temporary {
-            temporary
-                .persist(&self.path)
-                .map_err(|error| failed(error.error))?;
+        if let Some(mut temporary) = self.temporary {
+            // Unlike `TempPath::persist`, this accepts paths of more than 260 characters on Windows.
+            let rename = || fs::rename(&temporary, &self.path);
+            retry(IN_USE_ERRORS, RETRY_PAUSE, rename).map_err(failed)?;
+            temporary.disable_cleanup(true);
         }
         Ok(())
     }
@@ -82,6 +91,23 @@ impl AtomicFile {
             .map_err(RunError::io("write", path))?;
         file.commit()
     }
+}
+
+/// Repeats `attempt` while it fails with one of these error `codes` of the system, up to [`RETRIES_MAX`] times.
+fn retry(
+    codes: &[i32],
+    pause: Duration,
+    mut attempt: impl FnMut() -> io::Result<()>,
+) -> io::Result<()> {
+    for _ in 0..RETRIES_MAX {
+        let result = attempt();
+        let code = result.as_ref().err().and_then(io::Error::raw_os_error);
+        if !code.is_some_and(|code| codes.contains(&code)) {
+            return result;
+        }
+        std::thread::sleep(pause);
+    }
+    attempt()
 }
 
 /// Whether `folder` holds the system's devices, or the open files of a process.
@@ -118,6 +144,25 @@ mod tests {
         AtomicFile::write(&path, b"all").unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"all");
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn only_the_given_errors_are_retried_and_not_forever() {
+        let outcome = |code, failures| {
+            let mut attempts = 0;
+            let result = retry(&[5, 32], Duration::ZERO, || {
+                attempts += 1;
+                if attempts > failures {
+                    return Ok(());
+                }
+                Err(io::Error::from_raw_os_error(code))
+            });
+            (result.is_ok(), attempts)
+        };
+
+        assert_eq!(outcome(32, 2), (true, 3));
+        assert_eq!(outcome(2, 2), (false, 1));
+        assert_eq!(outcome(5, u32::MAX), (false, RETRIES_MAX + 1));
     }
 
     #[test]

@@ -458,11 +458,10 @@ pub(crate) fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
 
 /// Creates a temporary file in `folder`. The caller renames it when it is complete.
 fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
-    let mut builder = tempfile::Builder::new();
-    // As for an ordinary file, before the umask. By default only the owner could read it.
-    #[cfg(unix)]
-    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
-    builder.prefix(TEMPORARY_PREFIX).tempfile_in(folder)
+    // An ordinary file. tempfile's own would be readable only by its owner, and marked as temporary on Windows.
+    tempfile::Builder::new()
+        .prefix(TEMPORARY_PREFIX)
+        .make_in(folder, |path| File::create_new(path))
 }
 
 /// Whether a name from a manifest is that of a file in the folder itself. Anyone can edit a

@@ -76,7 +76,7 @@ impl Experiment<'_, '_> {
             .collect_vec();
         let values: Vec<f64> = all
             .iter()
-            .map(|run| run.value(index))
+            .map(|run| run.value(index, quoted))
             .collect::<Option<_>>()?;
 
         let excesses = values.iter().map(|&value| excess(quoted, value));
@@ -134,6 +134,7 @@ impl Experiment<'_, '_> {
             (closes_half && !price.drops_records()).then(|| BestAttempt {
                 change: self.variants[variant].change.clone(),
                 runs,
+                runs_failed: self.violations(variant, baseline.id),
                 before: Measurement {
                     value: baseline.median,
                     ..quoted.clone()
@@ -150,14 +151,14 @@ impl Experiment<'_, '_> {
 
     /// Returns the values of a variant so far, if each is exact and better than every value of the baseline.
     fn better_values(&self, variant: usize, baseline: &Baseline<'_>) -> Option<Vec<f64>> {
-        let is_better = |measurement: &&Measurement| {
-            !measurement.is_lower_bound
-                && excess(baseline.quoted, measurement.value) < baseline.best_excess
+        let quoted = baseline.quoted;
+        let better_value = |measurement: Option<&Measurement>| {
+            let exact = measurement.filter(|measurement| !measurement.is_lower_bound)?;
+            let value = quoted.in_own_unit(exact.base_value());
+            (excess(quoted, value) < baseline.best_excess).then_some(value)
         };
-        let measurements = self.measurements(variant, baseline.id).into_iter();
-        measurements
-            .map(|measurement| Some(measurement.filter(is_better)?.value))
-            .collect()
+        let measurements = self.measurements(variant, baseline.id);
+        measurements.into_iter().map(better_value).collect()
     }
 }
 

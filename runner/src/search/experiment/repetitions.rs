@@ -272,6 +272,15 @@ impl<'a, 'b> Experiment<'a, 'b> {
         .collect()
     }
 
+    /// Counts the repetitions of a variant so far that have violated the check `id`.
+    pub(super) fn violations(&self, variant: usize, id: &CheckId) -> u64 {
+        let failed = self.checks.iter().filter(|(repetition, checks)| {
+            let is_violated = |check: &Check| check.id == *id && check.has_violation();
+            repetition.variant == variant && checks.iter().any(is_violated)
+        });
+        failed.count() as u64
+    }
+
     /// Returns the [`Remedy`] for a variant that worked in each of the `pairs`, which are a repetition and its original
     /// run. It has the side effects: the problems of a repetition that its original did not have, and the price.
     pub(super) fn remedy(&self, variant: usize, pairs: &[(Repetition, &RunDigest)]) -> Remedy {

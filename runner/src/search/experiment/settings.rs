@@ -151,7 +151,7 @@ impl Experiment<'_, '_> {
     /// Returns the key of the setting that `variant` changes, if that setting is unrelated to the failed `check`.
     ///
     /// A setting is unrelated if the check failed because of a loss that Kafka allows, and the variant changes none of
-    /// the settings that allow the loss.
+    /// the settings that allow the loss. A lower value of such a setting only allows more.
     fn unrelated_setting(&self, variant: usize, check: &Check) -> Option<&str> {
         let Variant { change, cell } = &self.variants[variant];
         let (RunDifference::Setting { key, .. } | RunDifference::WithoutOverride { key, .. }) =
@@ -161,7 +161,10 @@ impl Experiment<'_, '_> {
         };
 
         let mut named = check.allowing_settings.as_ref()?.iter();
-        let changes_named = named.any(|setting| setting.differs(&self.original.spec, &cell.spec));
+        let own = &self.original.spec;
+        let changes_named = named.any(|setting| {
+            setting.differs(own, &cell.spec) && !setting.is_lowered(own, &cell.spec)
+        });
         (!changes_named).then_some(key)
     }
 
@@ -286,12 +289,14 @@ fn spread_of(runs: &[RunDigest], index: usize, quoted: &Measurement) -> Option<S
         value,
         ..quoted.clone()
     };
-    let values: Option<Vec<f64>> = runs.iter().map(|run| run.value(index)).collect();
+    let values: Option<Vec<f64>> = runs.iter().map(|run| run.value(index, quoted)).collect();
     let median = median(values?)?;
 
     let id = CheckId::Expectation(index);
     let failed = runs.iter().filter(|run| run.violates(&id));
-    let failed = failed.filter_map(|run| run.value(index)).map(with_value);
+    let failed = failed
+        .filter_map(|run| run.value(index, quoted))
+        .map(with_value);
     let worst = failed.max_by(|one, other| one.distance().total_cmp(&other.distance()))?;
     Some(Spread {
         median: with_value(median),

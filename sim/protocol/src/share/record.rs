@@ -73,7 +73,8 @@ impl Lock {
 pub struct PendingWrite {
     /// The number that identifies the write when it completes.
     pub number: u64,
-    /// The member that gets the record back if the write fails. With [`NO_MEMBER`], the state is final.
+    /// The member that held the record before the write. If the write fails, the record returns to that member.
+    /// If this is [`NO_MEMBER`], the record keeps its new state even after a failed write.
     pub member: MemberId,
 }
 

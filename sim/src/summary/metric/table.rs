@@ -54,7 +54,7 @@ metrics! {
         doc: "Replicas removed from an ISR, by leaders or by the controller.",
     }
     IsrShrinksByLeader {
-        name: "isr_shrinks_by_leader", label: "ISR shrinks by leaders", prominence: Main,
+        name: "isr_shrinks_by_leader", label: "shrink events by leaders (1+ replicas each)", prominence: Main,
         unit: Count, over_seeds: Mean, read_at: EndOfLoad,
         needs: Controller, on_real_brokers: Unobserved, premise: ISR_CHECKED,
         read: |run| count(run.isr_shrinks_by_leader),
@@ -543,14 +543,14 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: |run| count(run.history.reads.missed),
-        doc: "Records that a consumer skipped after its offset became invalid, including `records_expired_unread`.",
+        doc: "Records that a consumer skipped after its offset became invalid, including `records_expired_unread`. Each counts once.",
     }
     RecordsExpiredUnread {
         name: "records_expired_unread", label: "expired unread", prominence: Main,
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Consumers, on_real_brokers: Unobserved, premise: WANTED_RECORDS,
         read: |run| count(run.history.reads.expired),
-        doc: "Records that retention deleted before a consumer read them.",
+        doc: "Records that retention deleted before a consumer read or skipped them. Each counts once.",
     }
     ConsumerOffsetsBack {
         name: "consumer_offsets_back", label: "consumer rewinds", prominence: Detail,
