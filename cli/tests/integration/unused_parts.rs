@@ -78,7 +78,7 @@ fn each_slip_names_its_part_and_the_line_that_allows_it() {
             .out_lacks("higher rate");
         replay(file, &format!("--allow {name}"))
             .code(0)
-            .out_has("took no part, which is allowed.");
+            .out_has("The check for unused parts is turned off for the");
         replay(file, "--allow all").code(3);
     }
 }

@@ -105,7 +105,7 @@ impl Cause {
             ),
             Cause::PowerLoss => (
                 "power-loss",
-                "A broker lost power before the records were on its disk. It had the only copy, or led without them.",
+                "A broker lost power before the records were on its disk.",
             ),
             Cause::DiskLoss => (
                 "disk-loss",

@@ -241,12 +241,7 @@ pub(super) fn allowed_parts(results: &PlanResults) -> Option<String> {
     let totals = results.of_kind(CheckKind::Part);
     let allowed = totals.filter(|total| total.check.status == Status::Allowed);
     let names = listed(allowed.map(|total| &total.check.name).unique());
-    (!names.is_empty()).then(|| {
-        format!(
-            "{} took no part, which is allowed.",
-            human::capitalized(&names)
-        )
-    })
+    (!names.is_empty()).then(|| format!("The check for unused parts is turned off for {names}."))
 }
 
 /// Describes a harm to clients with its highest value, and says how to fail on it.

@@ -535,7 +535,7 @@ properties! {
     Guarantee ReachesZero {
         name: "reaches-zero",
         sentence: "the lag becomes 0 when the backlog is gone",
-        violation: "the reported lag did not become 0 when the backlog was gone",
+        violation: "the reported lag stayed above 0 during a time without a backlog",
         premise: "the backlog is gone",
         concerns_records: false,
         observability: Never,
@@ -571,7 +571,7 @@ properties! {
     Guarantee NoRecordLost {
         name: "no-record-lost",
         sentence: "the leader of a share group skips no unfinished record",
-        violation: "a share group skipped unfinished records",
+        violation: "a share group lost track of unfinished records",
         premise: "a record is in flight",
         concerns_records: true,
         observability: Never,
