@@ -64,11 +64,13 @@ pub(crate) const SEARCHES: &[SurveySearch] = pairs! {
         "--profile kafka-2.0" => "--profile kafka-2.0.1";
     "kip-497-shrink-at-once": "--profile kafka-2.7 --min-isr 1 --lag-timeouts 1 --every-order",
         "--defect kip-497-shrink-at-once" => "";
-    "last-replica": "--disk-losses 1 --fencings 1", "--profile kafka-3.5" => "";
+    // With a lost disk, the latest version shows `new-disk-not-elected`. That would hide what a search is about.
+    "last-replica": "--disk-losses 1 --fencings 1", "--profile kafka-3.5" => "--fixed new-disk-not-elected";
     // The control of these two is `last-replica-fixed`.
     "new-disk-clears-elr": "--disk-losses 1 --fencings 1", "--profile kafka-4.2";
-    "no-unclean-check": "--disk-losses 1 --fencings 1", "--defect no-unclean-check";
-    "no-epoch-start-check": "--disk-losses 1 --fencings 1 --delays 1", "--defect no-epoch-start-check" => "";
+    "no-unclean-check": "--disk-losses 1 --fencings 1", "--defect no-unclean-check --fixed new-disk-not-elected";
+    "no-epoch-start-check": "--disk-losses 1 --fencings 1 --delays 1 --fixed new-disk-not-elected",
+        "--defect no-epoch-start-check" => "";
     "no-high-watermark-check": "--min-isr 1 --lag-timeouts 1 --records 2 --delays 2",
         "--defect no-high-watermark-check" => "";
     "no-min-isr-guard": "--fencings 2 --delays 1", "--defect no-min-isr-guard" => "";
