@@ -126,7 +126,7 @@ fn a_fault_of_a_broker_counts_with_a_replica_or_a_controller() {
     replay(
         "crash-without-replica",
         &[],
-        "--set controller.voters=[4,5,6] --set controller.active=5",
+        "--set controller.voters=[4,5,6]",
     )
     .code(0);
 }

@@ -163,9 +163,9 @@ fn no_fault_acts_on_a_stopped_broker() {
 }
 
 #[test]
-fn a_voter_matters_only_if_the_controller_is_lost() {
-    let voters = "controller = { voters = [1, 4, 5], active = 5 }";
-    for (brokers, code) in [("[4]", 3), ("[5]", 0)] {
+fn a_standby_voter_is_a_part_of_the_controller() {
+    let voters = "controller = { voters = [1, 2, 4], active = 1 }";
+    for (brokers, code) in [("[4]", 0), ("[5]", 3)] {
         let rest = format!(
             "{voters}\n{PRODUCER}\n\
              fault = [{{ name = 'f', kind = 'crash', brokers = {brokers}, at = '5s', restart.after = '9s' }}]"

@@ -32,10 +32,8 @@ pub(crate) struct Action {
 /// What an [`Action`] acts on.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ActionTarget {
-    /// Every record needs the controller.
+    /// Every record needs the controller. With KRaft, that is the quorum of all voters.
     Controller,
-    /// Voters that are no brokers. Records need them only while the quorum has no active controller.
-    DedicatedVoters,
     /// A broker that the fault stops.
     StoppedBroker(BrokerIndex),
     /// A broker, but only while it runs.
@@ -111,8 +109,6 @@ pub(super) struct Tracker {
     /// All consumers, then all share groups, then the producers of mirrors.
     reader_nodes: Vec<Node>,
     voters: Vec<Node>,
-    /// The index of the voter that is the controller; `None` while no voter is.
-    active_voter: Option<usize>,
     pub result: Exposure,
 }
 
@@ -216,13 +212,6 @@ impl Monitor {
     /// Makes the next update visit all routes, because a fault has taken a step or is about to end.
     pub(crate) fn request_scan(&mut self) {
         self.exposure.needs_scan |= !self.exposure.actions.is_empty();
-    }
-
-    /// Handles the index of the voter that is now the controller; `None` if no voter is.
-    pub(crate) fn on_active_voter(&mut self, voter: Option<usize>) {
-        if std::mem::replace(&mut self.exposure.active_voter, voter) != voter {
-            self.request_scan();
-        }
     }
 
     /// Handles the end of the operation of the fault with this index.
@@ -488,19 +477,16 @@ impl Monitor {
         partition: PartitionIndex,
         client: Option<&Node>,
     ) -> bool {
-        // A standby voter matters only if the controller is lost while the fault lasts.
         let voters = &self.exposure.voters;
-        let lacks_controller = self.exposure.active_voter.is_none();
         let needs_broker = |broker: BrokerIndex| {
             let slot = view.config.partitions[partition].slot_of(broker);
             let replicas = self.partitions[partition].replicas;
             let has_replica = slot.is_some_and(|slot| replicas.contains(slot));
-            has_replica || (lacks_controller && voters.contains(&Node::Broker(self.ids[broker])))
+            has_replica || voters.contains(&Node::Broker(self.ids[broker]))
         };
 
         match *target {
             ActionTarget::Controller => true,
-            ActionTarget::DedicatedVoters => lacks_controller,
             ActionTarget::StoppedBroker(broker) => needs_broker(broker),
             ActionTarget::RunningBroker(broker) => {
                 view.brokers[broker.index()].is_running() && needs_broker(broker)
@@ -541,17 +527,11 @@ impl Monitor {
         }
 
         // Only a network partition affects the traffic of voters.
-        if !matches!(links, LinkSet::Between { .. }) {
-            return false;
-        }
         let voters = &self.exposure.voters;
-        match self.exposure.active_voter {
-            Some(active) => replicas().any(|replica| includes(&replica, &voters[active])),
-            None => {
-                let reaches_voter = |node: &Node| voters.iter().any(|voter| includes(node, voter));
-                voters.iter().any(reaches_voter)
-            }
-        }
+        let reaches_voter = |node: &Node| voters.iter().any(|voter| includes(node, voter));
+        matches!(links, LinkSet::Between { .. })
+            && (replicas().any(|replica| reaches_voter(&replica))
+                || voters.iter().any(reaches_voter))
     }
 }
 

@@ -46,10 +46,7 @@ impl Cluster {
         let mut actions = self.actions_of(applied, &timed);
         let mut voters = self.spec.quorum.voters.iter();
         if voters.any(|voter| voter.faults.contains(&applied.spec.name)) {
-            actions.push(Action {
-                target: ActionTarget::DedicatedVoters,
-                ..timed
-            });
+            actions.push(timed);
         }
 
         for action in actions {

@@ -224,8 +224,6 @@ impl Cluster {
             }
         }
 
-        let active = self.quorum.has_active().then_some(self.quorum.active);
-        self.environment.monitor.on_active_voter(active);
         self.report_quorum(&candidates, observer);
     }
 
