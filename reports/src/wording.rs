@@ -278,7 +278,7 @@ fn verb(check: &Check) -> &'static str {
         (CheckKind::Fault, _) if check.lacks == Some(Lack::WholeFault) => " happened only in part",
         (CheckKind::Fault, _) => " never happened",
         (CheckKind::Part, Status::Held) => " took part",
-        (CheckKind::Part, Status::Allowed) => " took no part, which is allowed",
+        (CheckKind::Part, Status::Allowed) => " need not take part",
         (CheckKind::Part, _) => " took no part",
         (CheckKind::Setting, Status::Allowed) => " is not used, which is allowed",
         (CheckKind::Setting, _) => " is not used",

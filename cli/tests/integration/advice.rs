@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::cases::run_in;
-use crate::common::{Got, Lab, total};
+use crate::common::{Got, Lab, total, unwrapped};
 
 fn lab() -> Lab {
     Lab::with_files_of("scenarios/tests/advice")
@@ -470,11 +470,15 @@ fn throttles_on_both_sides_are_named_together_with_their_times() {
             { name = 'd', kind = 'reassignment', topic = 'd', add = 2, at = '5s' },
         ]";
     lab.write("s.toml", scenario);
-    lab.run_line("isrlab replay s.toml --no-files")
-        .out_has("the leader throttle of broker 2")
-        .out_has("the follower throttle of broker 2")
-        .out_has("first at 5.")
-        .out_lacks("main bottleneck");
+    for rate in ["5MB/s", "5.1MB/s"] {
+        let options = format!("--no-files --set leader.replication.throttled.rate={rate}");
+        let got = lab.run_line(&format!("isrlab replay s.toml {options}"));
+        let out = unwrapped(&got.out);
+        assert!(out.contains("the leader throttle of broker 2"), "{out}");
+        assert!(out.contains("the follower throttle of broker 2"), "{out}");
+        assert!(out.contains("first at 5."), "{out}");
+        assert!(!out.contains("main bottleneck"), "{out}");
+    }
 }
 
 #[test]
@@ -494,13 +498,59 @@ fn a_missing_controller_is_not_blamed_while_too_few_replicas_run() {
 }
 
 #[test]
+fn a_missing_controller_is_not_blamed_for_a_wait_that_it_could_not_end() {
+    let faults = [
+        "kind = 'partition', from = 'p', at = '5s', for = '12s'",
+        // This is shorter than any timeout.
+        "kind = 'pause', broker = 2, at = '5s', for = '4s'",
+        // Too few replicas remain.
+        "kind = 'partition', from = [2, 3], at = '5s', for = '12s'",
+    ];
+    let lab = lab();
+    for fault in faults {
+        let scenario = format!(
+            "title = 't'\nduration = '40s'\nbrokers = 3
+            topic = [{{ name = 't', replicas = [1, 2, 3], min.insync.replicas = 2 }}]
+            producer = [{{ name = 'p', rate = '2/s' }}]
+            fault = [{{ name = 'q', kind = 'controller-failover', at = '2s', for = '25s' }}, {{ name = 'f', {fault} }}]"
+        );
+        lab.write("s.toml", scenario);
+        lab.run_line("isrlab replay s.toml --no-files")
+            .out_has("Longest outage")
+            .out_lacks("no controller");
+    }
+}
+
+#[test]
+fn min_isr_is_blamed_if_it_could_have_saved_some_of_the_lost_records() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '60s'\nbrokers = 3\nsettings.min.insync.replicas = 1
+        topic = [{ name = 'a', replicas = [1, 2] }, { name = 'b', replicas = [1, 2, 3] }]
+        producer = [{ name = 'p', topic = 'a', rate = '1/s' }, { name = 'q', topic = 'b', rate = '1/s' }]
+        fault = [
+            { name = 'stall', kind = 'fetcher-stall', topic = 'b', broker = 3, at = '1s', for = '50s' },
+            { name = 'f', kind = 'power-loss', brokers = [1, 2], at = '48s', unflushed = '5s', restart.after = '2s' },
+        ]";
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .out_has("min.insync.replicas=1 allows that")
+        .out_lacks("on every replica");
+}
+
+#[test]
 fn min_isr_is_not_blamed_if_every_replica_lost_the_records() {
     let lab = lab();
-    let scenario = "title = 't'\nduration = '40s'\nbrokers = 3\nsettings.min.insync.replicas = 3
-        topic = [{ name = 't', replication.factor = 3 }]
+    let scenario = "title = 't'\nduration = '40s'\nbrokers = 4\nsettings.min.insync.replicas = 3
+        topic = [{ name = 't', replicas = [1, 2, 3] }]
         producer = [{ name = 'p', rate = '1/s' }]
-        fault = [{ name = 'f', kind = 'power-loss', brokers = 'all', at = '10s', unflushed = '5s', restart.after = '10s' }]";
+        fault = [
+            { name = 'move', kind = 'reassignment', replicas = [1, 2, 4], at = '1s' },
+            { name = 'f', kind = 'power-loss', brokers = 'all', at = '10s', unflushed = '5s', restart.after = '10s' },
+        ]";
     lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .code(0)
+        .out_lacks("the settings allow");
     lab.run_line("isrlab replay s.toml --no-files --strict")
         .code(1)
         .out_has("Faults destroyed records on every replica")

@@ -241,6 +241,68 @@ fn a_share_group_that_one_slow_member_stalls_does_not_keep_up() {
 }
 
 #[test]
+fn the_time_between_two_samples_of_a_long_run_is_no_stall() {
+    let keys = "duration = '3h'
+        brokers = 1
+        topic = [{ name = 't', replicas = [1] }]
+        producer = [{ name = 'p', arrivals = { interval = '5s' } }]
+        share-group = [{ name = 'g', process.time = ['4900ms'] }]";
+    replay_keys(keys, "").code(0).out_lacks("stall");
+}
+
+#[test]
+fn an_outage_that_expired_records_split_does_not_pass_its_limit() {
+    // Writes wait for 10 s, but the first records expire together after 8 s.
+    let keys = "duration = '40s'
+        brokers = 3
+        topic = [{ name = 't', replicas = [1, 2, 3] }]
+        producer = [{ name = 'p', rate = '7/s', request.timeout.ms = 5000, delivery.timeout.ms = 8000 }]
+        fault = [{ name = 'f', kind = 'partition', from = 1, to = [2, 3, 'controller'], at = '6s', for = '15s' }]
+        expect = [{ that = 'e', holds = 'unavailable_ms_max <= 9s' }]";
+    replay_keys(keys, "--strict")
+        .code(3)
+        .out_has("the load missed a period");
+}
+
+#[test]
+fn a_cancelled_reassignment_has_not_finished_in_time() {
+    let keys = "duration = '10s'
+        brokers = 2
+        settings.follower.replication.throttled.rate = '1MB/s'
+        topic = [{ name = 't', replicas = [1], size = '1GB' }]
+        fault = [
+            { name = 'move', kind = 'reassignment', replicas = [2], at = '1s' },
+            { name = 'cancel', kind = 'cancel-reassignment', at = '4s' },
+        ]
+        expect = [{ that = 'e', holds = 'operation_ms <= 60s' }]";
+    replay_keys(keys, "--strict")
+        .code(3)
+        .out_has("operation_ms >= 3 s");
+}
+
+#[test]
+fn a_cleared_elr_is_not_blamed_if_its_member_lost_its_disk_too() {
+    let keys = "duration = '70s'
+        brokers = 3
+        topic = [{ name = 't', replicas = [1, 2, 3], min.insync.replicas = 2 }]
+        producer = [{ name = 'p', rate = '1/s' }]
+        fault = [
+            { name = 'a', kind = 'crash', broker = 3, at = '2s', restart.after = '48s' },
+            { name = 'b', kind = 'disk-loss', brokers = [1, 2], at = '20s', restart.after = '20s' },
+        ]";
+    replay_keys(keys, "--profile kafka-4.1").out_has("(cause: disk-loss)");
+}
+
+#[test]
+fn the_scenarios_that_expect_an_outage_say_what_the_bug_is() {
+    for name in ["kafka-12751", "kafka-2729"] {
+        run(&format!("replay {name} --no-files"))
+            .out_has("The bug is that")
+            .out_lacks("no violation");
+    }
+}
+
+#[test]
 fn an_outage_that_never_ends_has_its_start() {
     let only_replica = "--set topic.t.replicas=[1] --set open.ended=true";
     replay_keys(FAILOVER, only_replica)

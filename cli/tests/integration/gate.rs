@@ -470,7 +470,7 @@ fn only_a_broker_with_a_replica_keeps_a_recovery_from_ending() {
     ];
     replay("broker-never-returns", &edits, "")
         .code(3)
-        .out_has("the run ended first");
+        .out_has("had not finished");
 }
 
 #[test]

@@ -165,11 +165,18 @@ fn no_fault_acts_on_a_stopped_broker() {
 #[test]
 fn a_standby_voter_is_a_part_of_the_controller() {
     let voters = "controller = { voters = [1, 2, 4], active = 1 }";
-    for (brokers, code) in [("[4]", 0), ("[5]", 3)] {
-        let rest = format!(
-            "{voters}\n{PRODUCER}\n\
-             fault = [{{ name = 'f', kind = 'crash', brokers = {brokers}, at = '5s', restart.after = '9s' }}]"
-        );
+    let faults = [
+        ("kind = 'crash', broker = 4, restart.after = '9s'", 0),
+        ("kind = 'pause', broker = 4, for = '9s'", 0),
+        ("kind = 'crash', broker = 5, restart.after = '9s'", 3),
+        // The simulated voters use no disk.
+        (
+            "kind = 'slow-disk', broker = 4, extra = '1s', for = '9s'",
+            3,
+        ),
+    ];
+    for (fault, code) in faults {
+        let rest = format!("{voters}\n{PRODUCER}\nfault = [{{ name = 'f', at = '5s', {fault} }}]");
         replay_with(&rest, "").code(code);
     }
 }

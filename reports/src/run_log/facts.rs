@@ -10,7 +10,7 @@ use isrlab_sim::event::BrokerChangeKind::{
 use isrlab_sim::event::{BrokerChange, Change, PartitionIndex, QuorumState, Scope};
 use isrlab_sim::spec::{ClusterSpec, Node, ProducerSpec};
 use isrlab_sim::summary::{EndedWait, HwPause, RunSummary, WaitEnd};
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use super::episode::{BrokerEvent, Impact, Reason};
 use super::log::{ErrorBurst, RunLog};
@@ -137,10 +137,31 @@ impl PartitionFacts<'_> {
         &self.run.log.layout.partitions[self.index].brokers
     }
 
-    /// Returns the parts of `time` in which fewer than `min.insync.replicas` brokers of this partition were running.
-    pub(super) fn too_few_replicas_run(&self, time: &Range<u64>) -> Periods {
+    /// Returns the periods in which the broker in `slot` had no replica, was down, or was cut off.
+    fn absence(&self, slot: usize) -> Periods {
+        let id = self.brokers()[slot];
+        let downtime = self.run.downtime(id);
+
+        let changes = self.history.isr[slot].iter().copied();
+        let unassigned = changes
+            .chain([(u64::MAX, None)])
+            .tuple_windows()
+            .filter(|((_, is_in_isr), _)| is_in_isr.is_none())
+            .map(|((from_ns, _), (until_ns, _))| from_ns..until_ns);
+
+        let occurrences = self.run.faults.iter().flat_map(|(_, own)| own);
+        let cut_off = occurrences
+            .filter(|fault| matches!(fault.scope, Scope::Links { .. }))
+            .filter(|fault| fault.scope.affects_broker(id))
+            .map(|fault| fault.start_ns()..fault.end_ns());
+
+        chain!(downtime.iter().cloned(), unassigned, cut_off).collect()
+    }
+
+    /// Returns the parts of `time` in which fewer than `min.insync.replicas` replicas could have been in sync.
+    pub(super) fn too_few_replicas(&self, time: &Range<u64>) -> Periods {
         let brokers = self.brokers();
-        let downtimes = brokers.iter().map(|&id| self.run.downtime(id).within(time));
+        let downtimes = (0..brokers.len()).map(|slot| self.absence(slot).within(time));
         let downtimes = downtimes.collect_vec();
         let periods = || downtimes.iter().flat_map(Periods::iter);
         if periods().next().is_none() {

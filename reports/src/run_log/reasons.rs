@@ -279,12 +279,25 @@ fn oversized_batches(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
 /// Blames a missing controller for the time in which the partition needed an election or an ISR change. The quorum had
 /// no majority or no active controller, or an injected fault affected the controller.
 ///
-/// While too few replicas are running, no controller could end the wait.
+/// That time counts only if a controller could have ended the wait.
 fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
-    let too_few = facts.too_few_replicas_run(&analysis.impact.time);
-    let blocked = analysis
-        .blocked_by(|obstacle| obstacle != LeaderSlow)
-        .without(&too_few);
+    // A controller replaces a silent broker only after a timeout.
+    let settings = &facts.run.spec.replication;
+    let session_timeout = settings.session_timeout(&facts.run.spec.profile);
+    let first_timeout = session_timeout.min(settings.replica_lag_time_max);
+    let has_timed_out = analysis.impact.unavailable_ns > first_timeout.as_nanos();
+
+    let needs_controller = |obstacle| match obstacle {
+        NoLeader | LeaderNotReady | UnderMinIsr => true,
+        LeaderStopped | LeaderPaused | WaitsForFollower(_) | FollowerRetransmits(_) => {
+            has_timed_out
+        }
+        // A controller does not know what producers experience.
+        LeaderCutOff | LeaderSlow | ProducersRetransmit => false,
+    };
+    let too_few = facts.too_few_replicas(&analysis.impact.time);
+    let blocked = analysis.blocked_by(needs_controller).without(&too_few);
+
     for &((from, until), state) in &facts.run.quorum_outages {
         let reason = match state {
             QuorumState::NoMajority => Reason::NoMajority,

@@ -363,6 +363,7 @@ pub(crate) fn summary() -> RunSummary {
             partial_faults: Vec::new(),
             has_throttle: false,
             has_reassigned: false,
+            has_cancelled_reassignment: false,
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,

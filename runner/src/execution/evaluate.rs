@@ -245,10 +245,11 @@ fn violation_check(
     }
 
     // The check of the whole run adds up the partitions, so look at the losses of all of them.
-    let is_beyond_settings = findings.losses.iter().any(|loss| {
-        loss.destroyed_everywhere
-            && (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by)
-    });
+    let is_beyond_settings = findings
+        .losses
+        .iter()
+        .filter(|loss| (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by))
+        .all(|loss| loss.destroyed_everywhere);
     let is_destroyed = matches!(found.allowed_by, Some(Allowance::DestroyedCopies(_)));
     if found.property == Property::CommittedIsKept && is_destroyed && is_beyond_settings {
         check.allowing_settings = Some(Vec::new());

@@ -33,9 +33,11 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
         }
 
         // Between sites, "controller" is the site of that name, and not whichever voter is active.
+        // So it is in a group that is cut off from all other nodes.
         let mut named = table.from.iter().chain(&table.to);
         let is_between_sites = !named.any(|node| matches!(node, Node::Broker(_)));
-        if is_between_sites && file.voters.contains(&Node::Controller) {
+        let names_site = is_between_sites || table.to.is_empty();
+        if names_site && file.voters.contains(&Node::Controller) {
             from.retain(|node| *node != spec::Node::Controller);
             to.retain(|node| *node != spec::Node::Controller);
         }

@@ -448,7 +448,7 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
         }) => {
             let reason = match missing_broker {
                 Some(id) => format!("broker {id} never returns"),
-                None => "the run ended first".to_owned(),
+                None => "it had not finished when the run ended".to_owned(),
             };
             format!("{name} >= {} ({reason})", time(so_far_ns))
         }

@@ -151,6 +151,10 @@ fn the_third_site_can_be_cut_off_alone() {
     let seen = run(DEDICATED, site, 1);
     assert_eq!((seen.states, seen.fenced), (vec![Active], vec![]));
 
+    // A broker at its side does not take the active voter along.
+    let with_broker = "'partition', from = ['controller', 2], for = '20s'";
+    assert_eq!(run(DEDICATED, with_broker, 1).fenced.len(), 1);
+
     // A single broker is still cut off from the active controller.
     let seen = run(DEDICATED, &format!("{site}, to = 2"), 1);
     assert_eq!(seen.fenced[0].1, 2);

@@ -107,10 +107,7 @@ impl Cause {
                 "power-loss",
                 "A broker lost power before the records were on its disk.",
             ),
-            Cause::DiskLoss => (
-                "disk-loss",
-                "A broker lost its disk with the records. It had the only copy, or led without them.",
-            ),
+            Cause::DiskLoss => ("disk-loss", "A broker lost its disk with the records."),
 
             // Bugs in Kafka, or in the user's own code.
             Cause::LastReplicaStanding => (

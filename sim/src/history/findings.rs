@@ -193,7 +193,7 @@ pub struct LostRecords {
     pub cause: Cause,
     /// The setting that allows the loss; `None` if it breaks a guarantee.
     pub allowed_by: Option<Allowance>,
-    /// Faults destroyed some of them on every replica, so no value of `min.insync.replicas` protects them.
+    /// Faults destroyed all of them on every replica, so no value of `min.insync.replicas` protects them.
     pub destroyed_everywhere: bool,
 }
 

@@ -225,7 +225,10 @@ impl<'a> Loss<'a> {
 
     /// Whether faults destroyed the records on every replica.
     pub(super) fn is_destroyed_everywhere(&self) -> bool {
-        self.destroyed_copies() as usize == self.replicas.broker_count()
+        let factors = self.faults().map(|fault| fault.replication_factor);
+        factors
+            .max()
+            .is_some_and(|factor| self.destroyed_copies() >= factor)
     }
 
     /// Returns the lowest effective `min.insync.replicas` between the write and the loss.

@@ -4,6 +4,8 @@
 //! record is an *outage*, and outages that overlap are merged. For example, late records that wait from 5 s to 8 s and
 //! from 6 s to 9 s make one outage of 4 s. `waits.rs` finds the outages, and this file stores them.
 
+use std::cmp::max_by_key;
+
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
 use isrlab_protocol::client::Shortage;
@@ -25,6 +27,8 @@ pub struct Outage {
     pub wait_max: SimDuration,
     /// Why `send` blocked for some of the records. If both reasons apply, it is the memory.
     pub blocked_by: Option<Shortage>,
+    /// Whether the last wait was that of a failed or lost record.
+    pub ends_in_failure: bool,
 }
 
 impl Outage {
@@ -78,6 +82,8 @@ impl Timeline {
             wait_max: sum.wait_max.max(other.wait_max),
             // The order of `Shortage` lets memory win over metadata.
             blocked_by: sum.blocked_by.max(other.blocked_by),
+            ends_in_failure: max_by_key(sum, other, |part| (part.until, !part.ends_in_failure))
+                .ends_in_failure,
         };
 
         if let [only] = &mut self.listed[first..end] {
@@ -115,6 +121,22 @@ impl Timeline {
         overlapping
             .map(|outage| outage.until.min(period.until) - outage.from.max(period.from))
             .sum()
+    }
+
+    /// Returns the gaps of at most `length_max` between an outage that ends in a failure and the next outage.
+    fn gaps_after_failures(&self, length_max: SimDuration) -> Timeline {
+        let pairs = self.listed.iter().zip(self.listed.iter().skip(1));
+        let gaps = pairs
+            .filter(|(earlier, _)| earlier.ends_in_failure)
+            .map(|(earlier, later)| Outage {
+                from: earlier.until,
+                until: later.from,
+                ..Outage::default()
+            });
+        Timeline {
+            listed: gaps.filter(|gap| gap.length() <= length_max).collect(),
+            omitted: SimDuration::ZERO,
+        }
     }
 
     pub(super) fn add_all(&mut self, other: &Timeline) {
@@ -200,8 +222,8 @@ impl Outages {
 
     /// The reason why a limit is not tested, if it holds only because the load missed a period.
     pub const MISSED: &str = "the load missed a period that could have broken the limit: a partition could not \
-        commit, and for some of that time no record waited there. To meet such a period, set partition = \"round-robin\" in the \
-        producer, and a rate that gives each partition a record every second";
+        commit, and for some of that time no record waited there. The load must run then, and reach each partition \
+        every second, as with partition = \"round-robin\". Its records must not all time out";
 
     /// Returns the [impaired](Self::impaired) periods that the load missed. Those that are no longer listed all count.
     ///
@@ -234,10 +256,14 @@ impl Outages {
     }
 
     /// Returns the observed outages together with the periods that the load [missed](Self::missed).
+    ///
+    /// If all waiting records fail together, no record waits until the next is offered. Such a gap splits an outage,
+    /// although the partition has not recovered. So it counts as missed too.
     pub fn with_missed(&self) -> Timelines {
         let mut all = self.observed.clone();
         for (timeline, impaired) in all.partitions.iter_mut().zip(&self.impaired.partitions) {
-            let missed = self.missed_periods(impaired, timeline);
+            let mut missed = self.missed_periods(impaired, timeline);
+            missed.add_all(&timeline.gaps_after_failures(self.threshold));
             timeline.add_all(&missed);
             all.cluster.add_all(&missed);
         }

@@ -36,7 +36,9 @@ pub(crate) enum ActionTarget {
     Controller,
     /// A broker that the fault stops.
     StoppedBroker(BrokerIndex),
-    /// A broker, but only while it runs.
+    /// A broker whose process the fault freezes, together with its voter.
+    PausedBroker(BrokerIndex),
+    /// The replicas of a broker, but only while it runs. Its voter is not affected.
     RunningBroker(BrokerIndex),
     /// These partitions, in ascending order.
     Partitions(Vec<PartitionIndex>),
@@ -477,20 +479,21 @@ impl Monitor {
         partition: PartitionIndex,
         client: Option<&Node>,
     ) -> bool {
-        let voters = &self.exposure.voters;
-        let needs_broker = |broker: BrokerIndex| {
+        let has_replica = |broker: BrokerIndex| {
             let slot = view.config.partitions[partition].slot_of(broker);
-            let replicas = self.partitions[partition].replicas;
-            let has_replica = slot.is_some_and(|slot| replicas.contains(slot));
-            has_replica || voters.contains(&Node::Broker(self.ids[broker]))
+            slot.is_some_and(|slot| self.partitions[partition].replicas.contains(slot))
         };
+        let needs_process = |broker: BrokerIndex| {
+            let node = Node::Broker(self.ids[broker]);
+            has_replica(broker) || self.exposure.voters.contains(&node)
+        };
+        let is_running = |broker: BrokerIndex| view.brokers[broker.index()].is_running();
 
         match *target {
             ActionTarget::Controller => true,
-            ActionTarget::StoppedBroker(broker) => needs_broker(broker),
-            ActionTarget::RunningBroker(broker) => {
-                view.brokers[broker.index()].is_running() && needs_broker(broker)
-            }
+            ActionTarget::StoppedBroker(broker) => needs_process(broker),
+            ActionTarget::PausedBroker(broker) => is_running(broker) && needs_process(broker),
+            ActionTarget::RunningBroker(broker) => is_running(broker) && has_replica(broker),
             ActionTarget::Partitions(ref partitions) => {
                 partitions.binary_search(&partition).is_ok()
             }

@@ -356,7 +356,12 @@ impl Monitor {
     pub(super) fn on_registered(&mut self, broker: BrokerIndex, out: &Reporter<'_>) {
         for (partition, config) in PartitionIndex::enumerate(&out.config.partitions) {
             if let Some(slot) = config.slot_of(broker) {
-                self.suspects[partition].unclean.remove(slot);
+                let suspects = &mut self.suspects[partition];
+                // An unclean restart would have removed the replica from a correct ELR too.
+                if suspects.unclean.contains(slot) {
+                    suspects.cleared_by_new_disk.remove(slot);
+                }
+                suspects.unclean.remove(slot);
             }
         }
     }

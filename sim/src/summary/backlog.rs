@@ -81,7 +81,7 @@ pub struct Backlog {
     busy_period: Option<(SimTime, SimTime)>,
     /// The time of the last sample in which `finished` rose, or that followed an empty backlog.
     moved_at: SimTime,
-    /// The longest time in which the reader had records, but finished none.
+    /// The longest time between two samples in which the reader had records, but finished none.
     longest_pause: SimDuration,
     /// The position of the oldest unprocessed record.
     oldest_position: Offset,
@@ -211,13 +211,12 @@ impl Backlog {
                 .map_or(previous_sample_at, |(from, _)| from);
             self.busy_period = Some((busy_since, at));
         }
+
         // A reader that had nothing to do was not stuck.
-        if !was_empty {
-            self.longest_pause = self.longest_pause.max(at - self.moved_at);
-        }
         if was_empty || has_finished_more {
             self.moved_at = at;
         }
+        self.longest_pause = self.longest_pause.max(at - self.moved_at);
 
         self.at = at;
         self.records = records;

@@ -448,6 +448,8 @@ pub struct Exercised {
     pub has_throttle: bool,
     /// Whether a reassignment has begun.
     pub has_reassigned: bool,
+    /// Whether a reassignment was cancelled.
+    pub has_cancelled_reassignment: bool,
 }
 
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records

@@ -82,6 +82,12 @@ impl Cluster {
                 let stop = |&broker| self.stop_action(applied.fault, broker, destroys);
                 brokers.iter().map(stop).collect()
             }
+            FaultEffect::Brokers(_, BrokerFault::Pause(_)) => {
+                let brokers = applied.brokers.iter();
+                brokers
+                    .map(|&broker| on(ActionTarget::PausedBroker(broker)))
+                    .collect()
+            }
             // The operator begins an action when it reaches a broker.
             FaultEffect::Restarts(..) => Vec::new(),
 

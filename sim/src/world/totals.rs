@@ -8,6 +8,7 @@ use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
 use crate::monitor::Reporter;
+use crate::spec::{FaultEffect, OperatorCommand};
 use crate::summary::{DownForGood, RunSummary};
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 
@@ -65,6 +66,13 @@ impl Cluster {
             .faults
             .iter()
             .any(|fault| fault.applied > 0 && fault.spec.effect.reassignment().is_some());
+        summary.exercised.has_cancelled_reassignment = self.faults.iter().any(|fault| {
+            let is_cancellation = matches!(
+                fault.spec.effect,
+                FaultEffect::Admin(OperatorCommand::CancelReassignment(_))
+            );
+            is_cancellation && fault.applied > 0
+        });
         summary.resources = self.environment.network.usage(now);
         summary.operations = self
             .operators

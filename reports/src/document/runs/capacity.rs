@@ -80,21 +80,16 @@ fn main_bottleneck(run: &RunDetails) -> Vec<String> {
         return Vec::new();
     };
 
-    if is_higher_throttle(run, &longest) {
-        return Vec::new();
-    }
-
-    // A copy passes the throttles of both sides. If both held it back, their times do not show which set its pace.
-    let other_side = bottlenecks(run).find(|other| {
-        let are_throttles = [longest.kind, other.kind] == [LimitKind::Throttle; 2];
-        are_throttles && other.setting != longest.setting && !is_higher_throttle(run, other)
-    });
-    let clause = match other_side {
+    // A throttle blocks in bursts, so its time does not show whether it or another limit set the pace of a copy.
+    let other_throttle = bottlenecks(run)
+        .find(|other| other.kind == LimitKind::Throttle && other.setting != longest.setting);
+    let clause = match other_throttle {
         Some(other) => format!(
-            "throttles on both sides held back the copies: {}; and {}",
+            "the bottlenecks were {}; and {}",
             describe(&longest),
             describe(&other)
         ),
+        None if is_higher_throttle(run, &longest) => return Vec::new(),
         None => format!("the main bottleneck was {}", describe(&longest)),
     };
     chain!([clause], buffer_advice([longest])).collect()

@@ -148,6 +148,7 @@ fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
         }
         (_, Some(Policy::Allowed)) => ", which is allowed by the scenario's key allow",
         (_, Some(Policy::KnownRisk)) => ", which is a known risk of that version",
+        (Status::Violated, _) if check.lost_every_copy() => ", which replication cannot prevent",
         (Status::Violated, _) => ", which the settings allow",
         _ if check.kind.is_property() => ", as the scenario expects",
         _ => "",

@@ -390,6 +390,7 @@ pub(super) fn longest_operation(summary: &RunSummary) -> Option<MetricReading> {
             let so_far = longest.unwrap_or_default().max(end(summary) - start);
             unfinished(so_far.as_nanos())
         }
+        None if summary.exercised.has_cancelled_reassignment => unfinished(longest?.as_nanos()),
         None => nanos(longest?.as_nanos()),
     }
 }

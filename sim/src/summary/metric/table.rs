@@ -165,7 +165,7 @@ metrics! {
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
         needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
         read: longest_operation,
-        doc: "Time that the longest rolling restart, broker replacement or reassignment took.",
+        doc: "Time that the longest rolling restart, broker replacement or reassignment took. A cancelled one never finishes.",
     }
     UnderMinIsrMs {
         name: "under_min_isr_ms", label: "below min ISR, sum of partitions", prominence: Detail,
