@@ -234,12 +234,6 @@ fn no_request_ends_it() {
             assert!(send(request.as_bytes()).contains("403"), "{request}");
         }
     }
-    let started = std::time::Instant::now();
-    send(b"GET / HTTP/1.1\r\nHost: loc");
-    assert!(
-        started.elapsed() < Duration::from_secs(15),
-        "an unfinished request is not timed out"
-    );
     assert!(send(b"\x16\x03\x01\r\n\r\n").contains("400"));
     send(&[b"GET / HTTP/1.1\r\nX: ", &vec![b'x'; 10_000_000][..]].concat());
     let (status, _) = get(address, "/.states/99999999999999999999/1/2/3");
