@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::cases::run_in;
-use crate::common::{Got, Lab, total, unwrapped};
+use crate::common::{Got, Lab, total};
 
 fn lab() -> Lab {
     Lab::with_files_of("scenarios/tests/advice")
@@ -472,12 +472,11 @@ fn throttles_on_both_sides_are_named_together_with_their_times() {
     lab.write("s.toml", scenario);
     for rate in ["5MB/s", "5.1MB/s"] {
         let options = format!("--no-files --set leader.replication.throttled.rate={rate}");
-        let got = lab.run_line(&format!("isrlab replay s.toml {options}"));
-        let out = unwrapped(&got.out);
-        assert!(out.contains("the leader throttle of broker 2"), "{out}");
-        assert!(out.contains("the follower throttle of broker 2"), "{out}");
-        assert!(out.contains("first at 5."), "{out}");
-        assert!(!out.contains("main bottleneck"), "{out}");
+        lab.run_line(&format!("isrlab replay s.toml {options}"))
+            .out_has("the leader throttle of broker 2")
+            .out_has("the follower throttle of broker 2")
+            .out_has("first at 5.")
+            .out_lacks("main bottleneck");
     }
 }
 
@@ -519,6 +518,22 @@ fn a_missing_controller_is_not_blamed_for_a_wait_that_it_could_not_end() {
             .out_has("Longest outage")
             .out_lacks("no controller");
     }
+}
+
+#[test]
+fn a_missing_controller_is_blamed_although_the_links_have_delays() {
+    let lab = lab();
+    let scenario = "title = 't'\nduration = '40s'\nbrokers = 3
+        topic = [{ name = 't', replicas = [1, 2, 3], min.insync.replicas = 2 }]
+        producer = [{ name = 'p', rate = '2/s' }]
+        fault = [
+            { name = 'jitter', kind = 'link-jitter', at = '0s', for = '40s', extra = '1ms' },
+            { name = 'q', kind = 'controller-failover', at = '2s', for = '30s' },
+            { name = 'f', kind = 'crash', broker = 1, at = '5s' },
+        ]";
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .out_has("no controller was active");
 }
 
 #[test]

@@ -8,9 +8,9 @@ use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Registered, Resumed, ShutdownTimedOut, ShuttingDown, Started, Stopped, Unfenced,
 };
 use isrlab_sim::event::{BrokerChange, Change, PartitionIndex, QuorumState, Scope};
-use isrlab_sim::spec::{ClusterSpec, Node, ProducerSpec};
+use isrlab_sim::spec::{ClusterSpec, FaultEffect, Node, ProducerSpec};
 use isrlab_sim::summary::{EndedWait, HwPause, RunSummary, WaitEnd};
-use itertools::{Itertools, chain};
+use itertools::{Itertools, chain, izip};
 
 use super::episode::{BrokerEvent, Impact, Reason};
 use super::log::{ErrorBurst, RunLog};
@@ -89,6 +89,15 @@ impl<'a> RunFacts<'a> {
             .collect()
     }
 
+    /// Returns each occurrence of a fault that lets no message pass its links, with the name of that fault.
+    pub(super) fn cuts(&self) -> impl Iterator<Item = (&str, &Occurrence)> {
+        izip!(&self.spec.faults, &self.faults)
+            .filter(
+                |(fault, _)| matches!(fault.effect, FaultEffect::Links { how, .. } if how.is_cut()),
+            )
+            .flat_map(|(fault, (_, cuts))| cuts.iter().map(|cut| (fault.name.as_str(), cut)))
+    }
+
     /// Returns the periods in which the broker with this id was stopped, paused or still starting.
     fn downtime(&self, id: i32) -> Periods {
         let broker = self.spec.brokers.iter().find(|broker| broker.id == id);
@@ -149,11 +158,10 @@ impl PartitionFacts<'_> {
             .filter(|((_, is_in_isr), _)| is_in_isr.is_none())
             .map(|((from_ns, _), (until_ns, _))| from_ns..until_ns);
 
-        let occurrences = self.run.faults.iter().flat_map(|(_, own)| own);
-        let cut_off = occurrences
-            .filter(|fault| matches!(fault.scope, Scope::Links { .. }))
-            .filter(|fault| fault.scope.affects_broker(id))
-            .map(|fault| fault.start_ns()..fault.end_ns());
+        let cuts = self.run.cuts();
+        let cut_off = cuts
+            .filter(|(_, cut)| cut.scope.affects_broker(id))
+            .map(|(_, cut)| cut.start_ns()..cut.end_ns());
 
         chain!(downtime.iter().cloned(), unassigned, cut_off).collect()
     }
@@ -161,20 +169,20 @@ impl PartitionFacts<'_> {
     /// Returns the parts of `time` in which fewer than `min.insync.replicas` replicas could have been in sync.
     pub(super) fn too_few_replicas(&self, time: &Range<u64>) -> Periods {
         let brokers = self.brokers();
-        let downtimes = (0..brokers.len()).map(|slot| self.absence(slot).within(time));
-        let downtimes = downtimes.collect_vec();
-        let periods = || downtimes.iter().flat_map(Periods::iter);
+        let absences = (0..brokers.len()).map(|slot| self.absence(slot).within(time));
+        let absences = absences.collect_vec();
+        let periods = || absences.iter().flat_map(Periods::iter);
         if periods().next().is_none() {
             return Periods::from(0..0);
         }
 
         // The periods of one broker do not overlap, so each period that contains a time is another broker.
         let spare = brokers.len().saturating_sub(self.min_isr_at(time.start));
-        let down_at = |at| periods().filter(|period| period.contains(&at)).count();
+        let absent_at = |at| periods().filter(|period| period.contains(&at)).count();
         let bounds = periods().flat_map(|period| [period.start, period.end]);
         let parts = bounds.sorted().tuple_windows();
         parts
-            .filter(|&(start, _)| down_at(start) > spare)
+            .filter(|&(start, _)| absent_at(start) > spare)
             .map(|(start, end)| start..end)
             .collect()
     }

@@ -414,24 +414,17 @@ fn producer_cut_off(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let run = facts.run;
     let time = analysis.impact.time.clone();
 
-    for (fault, (_, occurrences)) in izip!(&run.spec.faults, &run.faults) {
-        if !matches!(fault.effect, FaultEffect::Links { how: impairment, .. } if impairment.is_cut())
-        {
-            continue;
-        }
-
-        for cut in occurrences.iter().filter(|cut| touches(&time, cut.period)) {
-            // Check the broker that led at the end of the cut. If a reachable broker had been elected by then, the
-            // producer was waiting for the old leader, which the rule `old_leader` explains.
-            let period = cut.start_ns()..cut.end_ns().min(time.end);
-            let (_, leader) = facts.history.leadership_at(period.end.saturating_sub(1));
-            let is_cut_off = |(index, producer): (usize, &ProducerSpec)| {
-                leader.is_some_and(|id| separates(&cut.scope, &producer.name, id))
-                    && facts.has_waited(index, &analysis.impact)
-            };
-            if run.spec.producers.iter().enumerate().any(is_cut_off) {
-                analysis.take(Reason::ProducerCutOff(fault.name.clone()), &period.into());
-            }
+    for (name, cut) in run.cuts().filter(|(_, cut)| touches(&time, cut.period)) {
+        // Check the broker that led at the end of the cut. If a reachable broker had been elected by then, the
+        // producer was waiting for the old leader, which the rule `old_leader` explains.
+        let period = cut.start_ns()..cut.end_ns().min(time.end);
+        let (_, leader) = facts.history.leadership_at(period.end.saturating_sub(1));
+        let is_cut_off = |(index, producer): (usize, &ProducerSpec)| {
+            leader.is_some_and(|id| separates(&cut.scope, &producer.name, id))
+                && facts.has_waited(index, &analysis.impact)
+        };
+        if run.spec.producers.iter().enumerate().any(is_cut_off) {
+            analysis.take(Reason::ProducerCutOff(name.to_owned()), &period.into());
         }
     }
 }

@@ -32,8 +32,8 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
             to.retain(|node| *node != spec::Node::Controller);
         }
 
-        // Between sites, "controller" is the site of that name, and not whichever voter is active.
-        // So it is in a group that is cut off from all other nodes.
+        // If the fault lists no broker id, or has no `to`, "controller" means the site of that name. Otherwise it
+        // means whichever voter is active.
         let mut named = table.from.iter().chain(&table.to);
         let is_between_sites = !named.any(|node| matches!(node, Node::Broker(_)));
         let names_site = is_between_sites || table.to.is_empty();

@@ -4,7 +4,7 @@
 //! record is an *outage*, and outages that overlap are merged. For example, late records that wait from 5 s to 8 s and
 //! from 6 s to 9 s make one outage of 4 s. `waits.rs` finds the outages, and this file stores them.
 
-use std::cmp::max_by_key;
+use std::cmp::Ordering;
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
@@ -82,8 +82,11 @@ impl Timeline {
             wait_max: sum.wait_max.max(other.wait_max),
             // The order of `Shortage` lets memory win over metadata.
             blocked_by: sum.blocked_by.max(other.blocked_by),
-            ends_in_failure: max_by_key(sum, other, |part| (part.until, !part.ends_in_failure))
-                .ends_in_failure,
+            ends_in_failure: match sum.until.cmp(&other.until) {
+                Ordering::Less => other.ends_in_failure,
+                Ordering::Equal => sum.ends_in_failure && other.ends_in_failure,
+                Ordering::Greater => sum.ends_in_failure,
+            },
         };
 
         if let [only] = &mut self.listed[first..end] {

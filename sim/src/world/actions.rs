@@ -61,6 +61,10 @@ impl Cluster {
             target,
             ..timed.clone()
         };
+        let on_brokers = |target: fn(BrokerIndex) -> ActionTarget| {
+            let brokers = applied.brokers.iter();
+            brokers.map(|&broker| on(target(broker))).collect()
+        };
         let on_partitions = |targets: &[_]| {
             let indexes = targets
                 .iter()
@@ -83,10 +87,7 @@ impl Cluster {
                 brokers.iter().map(stop).collect()
             }
             FaultEffect::Brokers(_, BrokerFault::Pause(_)) => {
-                let brokers = applied.brokers.iter();
-                brokers
-                    .map(|&broker| on(ActionTarget::PausedBroker(broker)))
-                    .collect()
+                on_brokers(ActionTarget::PausedBroker)
             }
             // The operator begins an action when it reaches a broker.
             FaultEffect::Restarts(..) => Vec::new(),
@@ -116,10 +117,7 @@ impl Cluster {
                 Vec::from_iter(broker.map(|broker| on(ActionTarget::RunningBroker(broker))))
             }
             FaultEffect::Brokers(..) | FaultEffect::Hold { .. } => {
-                let brokers = applied.brokers.iter();
-                brokers
-                    .map(|&broker| on(ActionTarget::RunningBroker(broker)))
-                    .collect()
+                on_brokers(ActionTarget::RunningBroker)
             }
             FaultEffect::Links { ref links, .. } => vec![on(ActionTarget::Links(links.clone()))],
             FaultEffect::Mirror { mirror, .. } => vec![on(ActionTarget::Mirror(mirror))],

@@ -8,7 +8,8 @@ use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::{NoObserver, Observer};
 use crate::monitor::Reporter;
-use crate::spec::{FaultEffect, OperatorCommand};
+use crate::spec::FaultEffect;
+use crate::spec::OperatorCommand::CancelReassignment;
 use crate::summary::{DownForGood, RunSummary};
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 
@@ -62,17 +63,13 @@ impl Cluster {
             .collect();
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
-        summary.exercised.has_reassigned = self
-            .faults
-            .iter()
-            .any(|fault| fault.applied > 0 && fault.spec.effect.reassignment().is_some());
-        summary.exercised.has_cancelled_reassignment = self.faults.iter().any(|fault| {
-            let is_cancellation = matches!(
-                fault.spec.effect,
-                FaultEffect::Admin(OperatorCommand::CancelReassignment(_))
-            );
-            is_cancellation && fault.applied > 0
-        });
+
+        let applied = self.faults.iter().filter(|fault| fault.applied > 0);
+        let effects = || applied.clone().map(|fault| &fault.spec.effect);
+        summary.exercised.has_reassigned = effects().any(|effect| effect.reassignment().is_some());
+        summary.exercised.has_cancelled_reassignment =
+            effects().any(|effect| matches!(effect, FaultEffect::Admin(CancelReassignment(_))));
+
         summary.resources = self.environment.network.usage(now);
         summary.operations = self
             .operators
