@@ -42,8 +42,9 @@ pub use isrlab_sim::summary::MetricValue;
 /// The checks of runs and models. `docs/reference/verdicts.md` explains their outcomes.
 pub mod check {
     pub use isrlab_runner::{
-        Check, CheckId, CheckKind, CheckTotal, ExitCode, Fact, InvariantFacts, Margin, Measurement,
-        Outcome, Policy, Side, Status, Violation,
+        Check, CheckId, CheckKind, CheckTotal, Excuse, ExitCode, Fact, Foreseen, Gap,
+        InvariantFacts, Margin, Measurement, Observation, Observed, Outcome, Side, Status,
+        Violation,
     };
 }
 

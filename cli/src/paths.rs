@@ -10,7 +10,7 @@ use std::sync::{Mutex, OnceLock};
 use clap::ArgMatches;
 use isrlab_reports::ci::write_junit;
 use isrlab_runner::folder::{OutputKind, is_any_junit};
-use isrlab_runner::{Check, CheckTotal, Fact, RunError, Strictness};
+use isrlab_runner::{CheckTotal, Fact, Observation, Policy, RunError};
 use isrlab_scenarios::library;
 
 /// The canonical paths of the files and folders that the command reads.
@@ -141,11 +141,11 @@ pub(crate) fn invalidate_junit() {
 
 /// Writes a JUnit report with one error, for a command that has no results.
 pub(crate) fn write_unfinished(path: &Path, evidence: &str) -> Result<(), RunError> {
-    let check = Check::not_tested(Fact::CommandFinishes, evidence);
+    let check = Observation::not_tested(Fact::CommandFinishes, evidence);
     write_junit(
         path,
         "unfinished",
         "Incomplete.",
-        &[CheckTotal::new(check, Strictness::Strict)],
+        &[CheckTotal::new(check, &Policy::default())],
     )
 }

@@ -6,7 +6,7 @@ use isrlab_reports::ci::{annotations, write_junit};
 use isrlab_reports::document::{Document, Headline};
 use isrlab_runner::folder::{Folder, REPORT_FILE};
 use isrlab_runner::{
-    Check, CheckTotal, ExitCode, Fact, Outcome, PlanResults, RunError, Strictness,
+    CheckTotal, ExitCode, Fact, Observation, Outcome, PlanResults, Policy, RunError,
 };
 use serde_json::{Value, json};
 
@@ -141,9 +141,9 @@ pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
 
 fn missing_output(name: &str, evidence: String) -> CheckTotal {
     // Missing output has the same effect as missing runs, so it shares their id.
-    let check = Check {
+    let missing = Observation {
         name: name.into(),
-        ..Check::not_tested(Fact::MissingRuns, evidence)
+        ..Observation::not_tested(Fact::MissingRuns, evidence)
     };
-    CheckTotal::new(check, Strictness::Lenient)
+    CheckTotal::new(missing, &Policy::default())
 }

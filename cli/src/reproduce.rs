@@ -12,7 +12,9 @@ use isrlab_logs::Period;
 use isrlab_reports::table::{Identity, RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
-use isrlab_runner::{ExitCode, Plan, PlanResults, Reproduction, RunError, RunRecord, options};
+use isrlab_runner::{
+    ExitCode, Plan, PlanResults, Reproduction, RunError, RunRecord, Stop, options,
+};
 use isrlab_scenarios::{ByDefault, OutsideFiles, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
 use isrlab_validation::{self as real, Build, Kafka, Phase, RealRun, RequiredEvents, RunControl};
@@ -146,7 +148,7 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     }
 
     // The plan has one profile and varies no key, so this is its only cell.
-    let cell = plan.prepare(0)?.without_excuses();
+    let cell = plan.prepare(0)?;
     // The trigger is simulated without the fixes, because a fixed build must still take the steps that lead to the bug.
     let trigger = RequiredEvents::new(&cell, interrupt::is_caught)?;
 
@@ -248,7 +250,7 @@ fn repeat(
 ) -> Result<(PlanResults, Option<RealRun>), Error> {
     let mut records = Vec::new();
     let mut worst = None;
-    let mut failed_run = None;
+    let mut stop = Stop::Interrupt;
     for number in 1..=args.repeat {
         if args.repeat > 1 {
             args.output
@@ -263,12 +265,12 @@ fn repeat(
             // The results are incomplete, but the violations of earlier runs still count.
             Err(error) => {
                 output::error(&error.to_string());
-                failed_run = Some(number);
+                stop = Stop::Because(format!("the harness failed in run {number}"));
                 break;
             }
         };
 
-        let outcome = record.outcome(plan.strictness());
+        let outcome = record.outcome();
         let is_worst_so_far = reproduction
             .outcomes
             .iter()
@@ -283,10 +285,7 @@ fn repeat(
 
     let mut tables = RunTables::without_producers(folder, Identity::by_profile(plan), None)?;
     let records = records.into_iter().map(|record| tables.add(record));
-    let mut results = PlanResults::of_real(plan, args.command(plan), records)?;
-    if let Some(number) = failed_run {
-        results.explain_missing_runs(&format!("the harness failed in run {number}"));
-    }
+    let results = PlanResults::of_real(plan, args.command(plan), stop, records)?;
     tables.commit()?;
     write_checks(folder, Identity::by_profile(plan), &results)?;
     Ok((results, worst))

@@ -12,7 +12,7 @@ use isrlab_reports::human::listed;
 use isrlab_reports::story::{ShrunkFiles, Violations, write_shrunk};
 use isrlab_runner::folder::OutputKind;
 use isrlab_runner::shrink::{self, checks};
-use isrlab_runner::{CheckKind, ExitCode, Finding, RunError, Status};
+use isrlab_runner::{CheckKind, ExitCode, Finding, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::args::{Format, Overwrite};
@@ -141,7 +141,7 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
                     finding,
                     profile: profile.clone(),
                     is_allowed_loss: check.kind == CheckKind::AllowedLoss,
-                    is_expected: check.status == Status::Allowed,
+                    is_expected: check.is_accepted_violation(),
                 });
             }
         }

@@ -230,7 +230,7 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
 
     // --strict changes no run, only the effect of its checks. So one replay gives both exit codes.
     assert_eq!(exit_code(&checks, Strictness::Strict), strict.code);
-    let code = exit_code(&checks, Strictness::Lenient);
+    let code = exit_code(&checks, Strictness::Exploration);
     if entry.group == "library" {
         no_harm_is_uncovered(&checks)?;
     }
@@ -252,7 +252,14 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
 
 /// Returns the exit code that the runner gives to a command with these checks.
 fn exit_code(checks: &[CheckTotal], strictness: Strictness) -> i32 {
-    let judge = |total: &CheckTotal| CheckTotal::new(total.check.clone(), strictness);
+    let policy = isrlab_runner::Policy {
+        strictness,
+        ..Default::default()
+    };
+    let judge = |total: &CheckTotal| match total.check.excuse {
+        Some(isrlab_runner::Excuse::AllowedByName) => total.clone(),
+        _ => CheckTotal::new((*total.check).clone(), &policy),
+    };
     let totals: Vec<_> = checks.iter().map(judge).collect();
     Outcome::of(&totals).exit_code() as i32
 }

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use isrlab_runner::folder::AtomicFile;
-use isrlab_runner::{CheckKind, CheckTotal, Fact, Outcome, RunError, Status};
+use isrlab_runner::{CheckKind, CheckTotal, Fact, Observed, Outcome, RunError};
 use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -121,8 +121,7 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
 
     let mut test = TestCase::new(title(total), status);
     test.set_classname(class);
-    let is_violated = matches!(total.check.status, Status::Allowed | Status::Violated);
-    if is_violated && !total.outcome.is_failure() {
+    if total.check.excuse.is_some() || total.check.result == Observed::Noted {
         test.set_system_out(message(total));
     } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
         test.set_system_out(counted(total.runs, "run"));
@@ -202,20 +201,20 @@ fn escape_property(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use isrlab_runner::{Check, CheckId, Strictness};
+    use isrlab_runner::{CheckId, Observation, Policy};
 
     use super::*;
 
     #[test]
     fn texts_cannot_break_out_of_a_command() {
-        let check = Check::new(CheckId::Expectation(0), Status::Violated, "100 %");
+        let check = Observation::violated(CheckId::Expectation(0), "100 %");
         let total = CheckTotal::new(
-            Check {
+            Observation {
                 name: "a,\n::b".into(),
                 place: "my:dir/s.toml:12".into(),
                 ..check
             },
-            Strictness::Lenient,
+            &Policy::default(),
         );
         let text = annotations("s", &vec![total; 25]);
         let first = "::error file=my%3Adir/s.toml,line=12,title=s%3A a%2C%0A%3A%3Ab::\

@@ -8,8 +8,7 @@
 //! ```
 
 use isrlab_runner::{
-    BestAttempt, Check, Explanation, Price, Remedy, RunDifference, SeedSample, Statistic, Status,
-    page_of,
+    BestAttempt, Check, Explanation, Price, Remedy, RunDifference, SeedSample, Statistic, page_of,
 };
 use isrlab_scenarios::{SettingValue, Untried};
 use isrlab_sim::event::Cause;
@@ -73,8 +72,13 @@ impl Label {
 /// Returns the advice of a check, and a line for each change that helps or one that says that none does.
 pub(crate) fn advice(check: &Check) -> Vec<(Label, String)> {
     let mut lines = Vec::new();
-    if !check.advice.is_empty() && check.status == Status::NotTested {
-        lines.push((Label::Try, check.advice.clone()));
+    if !check.advice.is_empty() && !check.is_tested() && check.excuse.is_none() {
+        let explanation = check.explanation.as_ref();
+        let text = match explanation.and_then(|explanation| explanation.enough_duration_s) {
+            Some(seconds) => format!("--duration {seconds}s (or {})", check.advice),
+            None => check.advice.clone(),
+        };
+        lines.push((Label::Try, text));
     }
     let Some(explanation) = &check.explanation else {
         return lines;

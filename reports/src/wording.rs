@@ -9,7 +9,7 @@ use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::ConfidenceInterval;
 use isrlab_runner::{
-    Check, CheckKind, Lack, Measurement, Policy, Side, Statistic, Status, Violation,
+    Check, CheckKind, Excuse, Gap, Measurement, Observed, Side, Statistic, Violation,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
@@ -263,7 +263,7 @@ fn subject(check: &Check) -> String {
 
 /// States the result of a check as a clause.
 pub(crate) fn clause(check: &Check) -> String {
-    if check.kind == CheckKind::Settling && check.status != Status::Held {
+    if check.kind == CheckKind::Settling && !check.is_tested() {
         return "the run was cut short".to_owned();
     }
     subject(check) + verb(check)
@@ -271,27 +271,25 @@ pub(crate) fn clause(check: &Check) -> String {
 
 /// Returns the words that follow the [`subject`], with a leading space. Some kinds of checks need none.
 fn verb(check: &Check) -> &'static str {
-    match (check.kind, check.status) {
-        (CheckKind::Start | CheckKind::Completion | CheckKind::Premise, _) => "",
-        (CheckKind::Settling | CheckKind::Harm | CheckKind::UncoveredHarm, _) => "",
-        (CheckKind::Fault, Status::Held) => " happened",
-        (CheckKind::Fault, _) if check.lacks == Some(Lack::WholeFault) => " happened only in part",
-        (CheckKind::Fault, _) => " never happened",
-        (CheckKind::Part, Status::Held) => " took part",
-        (CheckKind::Part, Status::Allowed) => " need not take part",
-        (CheckKind::Part, _) => " took no part",
-        (CheckKind::Setting, Status::Allowed) => " is not used, which is allowed",
-        (CheckKind::Setting, _) => " is not used",
-        (CheckKind::Difference, Status::Allowed) => ", which is allowed",
-        (CheckKind::Difference, _) => "",
-        (_, Status::Held) => " held",
-        (_, Status::NotTested) => " was not tested",
-        (_, Status::Allowed) if check.policy == Some(Policy::Allowed) => " is violated but allowed",
-        (_, Status::Allowed) if check.policy == Some(Policy::KnownRisk) => {
-            " is violated by a known bug"
-        }
-        (_, Status::Allowed) => " is violated as expected",
-        (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",
+    use {CheckKind::*, Observed::*};
+    match (check.kind, check.result, check.excuse) {
+        (Start | Completion | Premise | Settling | Harm | UncoveredHarm, ..) | (_, Noted, _) => "",
+        (Fault, Held, _) => " happened",
+        (Fault, NotTested(Gap::WholeFault), _) => " happened only in part",
+        (Fault, ..) => " never happened",
+        (Part, Held, _) => " took part",
+        (Part, _, Some(_)) => " need not take part",
+        (Part, _, None) => " took no part",
+        (Setting, _, Some(_)) => " is not used, which is allowed",
+        (Setting, _, None) => " is not used",
+        (Difference, _, Some(_)) => ", which is allowed",
+        (Difference, _, None) => "",
+        (_, Held, _) => " held",
+        (_, NotTested(_) | NotPromised, _) => " was not tested",
+        (.., Some(Excuse::AllowedByName)) => " is violated but allowed",
+        (.., Some(Excuse::KnownRisk)) => " is violated by a known bug",
+        (.., Some(Excuse::Expected)) => " is violated as expected",
+        (Expectation | SelfCheck, ..) => " failed",
         _ => " is violated",
     }
 }
@@ -309,7 +307,7 @@ pub(crate) fn time_label(check: &Check) -> &'static str {
 /// An example is `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
 pub(crate) fn evidence(check: &Check) -> String {
     let Some(violation) = &check.violation else {
-        return check.evidence.clone();
+        return plain_evidence(check);
     };
 
     let mut text = occurrence(check, violation, human::time);
@@ -322,6 +320,16 @@ pub(crate) fn evidence(check: &Check) -> String {
     human::joined(&text, "; ", &check.evidence)
 }
 
+/// Returns the observation's own evidence. For a required property that was false, that is only the reason why Kafka
+/// does not promise it.
+fn plain_evidence(check: &Check) -> String {
+    if check.is_required_but_false() {
+        format!("it was false, but {}", check.evidence)
+    } else {
+        check.evidence.clone()
+    }
+}
+
 /// Like [`evidence`], for people: it has rounded times, and no cause.
 pub(crate) fn observed(check: &Check) -> String {
     if let Some(value) = &check.measurement {
@@ -331,7 +339,7 @@ pub(crate) fn observed(check: &Check) -> String {
     let place = check.violation.as_ref();
     let place = place.map(|violation| occurrence(check, violation, human::measured));
     // The label of the line says "got".
-    let evidence = check.evidence.replacen("got ", "", 1);
+    let evidence = plain_evidence(check).replacen("got ", "", 1);
     human::joined(
         &place.unwrap_or_default(),
         "; ",

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::exit::ExitCode;
+use crate::ExitCode;
 
 /// Each variant maps to an [exit code](Self::exit_code). The message follows `error: `.
 #[derive(Debug, thiserror::Error)]

@@ -9,35 +9,24 @@
 pub mod dask;
 mod error;
 mod execution;
-mod exit;
 mod search;
-mod verdicts;
 
 pub use error::RunError;
 pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, parallel};
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
-pub use execution::real::{PredictionRow, Reproduction};
-pub use execution::results::{CellResult, PlanResults};
+pub use execution::real::{Disturbance, PredictionRow, Reproduction};
+pub use execution::results::{CellResult, PlanResults, Stop};
 pub use execution::run::{
     FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
 };
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
-pub use exit::ExitCode;
 pub use search::{fuzz, shrink};
-pub use verdicts::check::{
-    Check, CheckKey, CheckTotal, InvariantFacts, Lack, Margin, Measurement, Outcome, Policy,
-    RunDigest, Side, Status, Strictness, Violation,
-};
-pub use verdicts::check_id::{CheckId, CheckKind, Fact};
-pub use verdicts::explanation::{
-    BestAttempt, Explanation, Increase, Price, Remedy, RunDifference, SeedSample, Spread, page_of,
-};
-pub use verdicts::finding::Finding;
-pub use verdicts::gate::Gate;
-pub use verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};
+// The results of this crate consist of these types.
+pub use isrlab_verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};
+pub use isrlab_verdicts::*;
 
 /// The version of isrlab, as manifests record it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

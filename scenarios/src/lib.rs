@@ -54,7 +54,8 @@ pub use changes::{ByDefault, Changes, key_value};
 pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownCheckName};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{
-    Expectation, ExpectationObserver, ExpectationResult, Margin, Measurement, Side, Status,
+    Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Margin, Measurement,
+    Side,
 };
 pub use expression::Comparison;
 pub use file_kind::FileKind;

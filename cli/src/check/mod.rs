@@ -25,7 +25,7 @@ use isrlab_reports::document::play_command;
 use isrlab_runner::folder::{
     AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
 };
-use isrlab_runner::{Check, CheckTotal, ExitCode, Fact, Outcome, RunError, Status, quoted};
+use isrlab_runner::{CheckTotal, ExitCode, Fact, Observation, Outcome, RunError, quoted};
 use isrlab_scenarios::RULE_TRIAL;
 use itertools::Itertools;
 use serde_json::json;
@@ -100,8 +100,8 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let results = match search(args, &request) {
         // A contradiction is a bug in isrlab. As a failed check, it also reaches JUnit and the output folder.
         Err(error @ CheckError::Contradiction(_)) => {
-            let check = Check::new(Fact::SearchesAgree, Status::Violated, error.to_string());
-            checks.push(CheckTotal::new(check, request.strictness()));
+            let disagreement = Observation::violated(Fact::SearchesAgree, error.to_string());
+            checks.push(CheckTotal::new(disagreement, &request.policy()));
             ModelCheckResults {
                 check: name,
                 summary: vec![error.to_string()],
@@ -110,9 +110,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         }
         results => results.map_err(RunError::refused)?,
     };
-    checks.extend(results.checks(request.strictness(), |trace| {
-        counterexample_text(trace, Detail::Story)
-    }));
+    checks.extend(results.checks(|trace| counterexample_text(trace, Detail::Story)));
     let mut view = CheckView {
         counterexample_command: counterexample_command(args, &request.values, &results),
         trial_command: trial_command(&request.values),

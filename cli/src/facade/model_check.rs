@@ -101,9 +101,7 @@ impl ModelCheck {
         };
 
         let results = check.run(&request, &mut |_| ())?;
-        let checks = results.checks(request.strictness(), |trace| {
-            counterexample_text(trace, Detail::Story)
-        });
+        let checks = results.checks(|trace| counterexample_text(trace, Detail::Story));
         Ok(ModelResults {
             outcome: Outcome::of(&checks),
             checks,

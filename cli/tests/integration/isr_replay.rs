@@ -5,7 +5,7 @@ use isrlab_models::isr::{
     TimedEvent, Witness, exact_bound, properties, scenario, verify,
 };
 use isrlab_protocol::IsrProfile;
-use isrlab_scenarios::{ExpectationObserver, Status};
+use isrlab_scenarios::{ExpectationObserver, ExpectationStatus};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, NoObserver, ObservedStep, Observer, StepKind};
 
@@ -130,7 +130,7 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
     let verdicts = read.evaluate(profile, &follower.expectations, &summary);
     let wrong = verdicts
         .iter()
-        .filter(|verdict| verdict.status == Status::Violated);
+        .filter(|verdict| verdict.status == ExpectationStatus::Violated);
     differences.extend(wrong.map(|verdict| verdict.evidence.clone()));
     differences
 }

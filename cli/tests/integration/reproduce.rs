@@ -1,9 +1,10 @@
 //! `isrlab reproduce` without Java.
 
 use isrlab_reports::document::reproduction;
+use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
-    CheckKind, Outcome, Plan, PlanResults, PredictionRow, Reproduction, RunRecord, Sampling,
-    Statistic, run,
+    CheckKind, Disturbance, Outcome, Plan, PlanResults, PredictionRow, Reproduction, RunRecord,
+    Sampling, Statistic, Stop, run,
 };
 use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_validation::recording::Recording;
@@ -70,8 +71,9 @@ fn a_fault_may_end_one_second_late() {
 fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let scenario = isrlab_scenarios::Scenario::from_library("forgotten-proposal");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
+    plan.kind = CommandKind::Reproduce;
     plan.seeds.count = 3;
-    let cell = plan.prepare(0).unwrap().without_excuses();
+    let cell = plan.prepare(0).unwrap();
     let run = run(&cell, 1, Sampling::ForChecks, &mut NoObserver, &mut |_| {
         true
     });
@@ -105,16 +107,15 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     for violation in &mut summary.history.violations {
         violation.cause = Cause::Unknown;
     }
-    let mut results =
-        PlanResults::of_real::<()>(&plan, String::new(), [Ok(RunRecord::real(&cell, summary))])
-            .unwrap();
+    let record = RunRecord::real(&cell, summary, Disturbance::None);
+    let stop = Stop::Because("the harness failed".into());
+    let results = PlanResults::of_real::<()>(&plan, String::new(), stop, [Ok(record)]).unwrap();
     assert_eq!(
         results.cells[0]
             .metric("hw_stalled".parse::<Statistic>().unwrap())
             .count(),
         0
     );
-    results.explain_missing_runs("the harness failed");
     let text = unwrapped(&reproduction(&results, &real, &[], None).text());
     assert!(!text.contains("interrupted"), "{text}");
     for part in [
@@ -137,10 +138,16 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
 fn expectations_for_other_profiles_give_one_note() {
     let scenario = isrlab_scenarios::Scenario::from_library("kafka-4485");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
+    plan.kind = CommandKind::Reproduce;
     plan.strict = true;
     plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
-    let record = RunRecord::real(&plan.prepare(0).unwrap(), Default::default());
-    let results = PlanResults::of_real::<()>(&plan, String::new(), [Ok(record)]).unwrap();
+    let record = RunRecord::real(
+        &plan.prepare(0).unwrap(),
+        Default::default(),
+        Disturbance::None,
+    );
+    let results =
+        PlanResults::of_real::<()>(&plan, String::new(), Stop::Interrupt, [Ok(record)]).unwrap();
     let notes = results
         .checks
         .iter()

@@ -9,8 +9,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_protocol::properties::{Observability, Property};
-use isrlab_runner::{Cell, Check, CheckKind, Fact, RunError, RunRecord, Status, simulate};
+use isrlab_protocol::properties::Observability;
+use isrlab_runner::{
+    Cell, Check, Disturbance, Fact, Gap, Observation, Observed, RunError, RunRecord, Status,
+    simulate,
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
 use isrlab_sim::history::{PartitionViolation, Recovery};
@@ -202,10 +205,14 @@ impl<'a> RequiredEvents<'a> {
         }
 
         let has_no_violation = summary.history.forbidden().next().is_none();
-        let mut record = RunRecord::real(self.cell, summary);
-        if is_disturbed {
-            self.excuse_failures(run, &mut record);
-        }
+        let disturbance = if !is_disturbed {
+            Disturbance::None
+        } else if self.is_stuck(run) {
+            Disturbance::Limits
+        } else {
+            Disturbance::LimitsAndRecovery
+        };
+        let mut record = RunRecord::real(self.cell, summary, disturbance);
 
         // Only a run without a violation must show that it could have had one.
         let mut untested = Vec::new();
@@ -215,7 +222,7 @@ impl<'a> RequiredEvents<'a> {
             let expects_violation = record
                 .checks
                 .iter()
-                .any(|check| check.kind == CheckKind::Probe);
+                .any(|check| check.result == Observed::NotTested(Gap::Inapplicable));
             if expects_violation
                 && untested.is_empty()
                 && self.simulated.history.violations.is_empty()
@@ -236,26 +243,11 @@ impl<'a> RequiredEvents<'a> {
         ] {
             if !reasons.is_empty() {
                 let evidence = reasons.join("; ");
-                let check = Check::not_tested(fact, evidence);
-                record.checks.push(check);
+                let gap = Observation::not_tested(fact, evidence);
+                record.checks.push(Check::new(gap, &self.cell.policy));
             }
         }
         record
-    }
-
-    /// Marks the failures that a disturbance can cause as not tested. Nothing excuses a lost or duplicated record.
-    fn excuse_failures(&self, run: &RealRun, record: &mut RunRecord) {
-        let violated_checks = record
-            .checks
-            .iter_mut()
-            .filter(|check| check.status == Status::Violated);
-        for check in violated_checks {
-            if check.kind == CheckKind::Expectation
-                || (check.is(Property::Recovers) && !self.is_stuck(run))
-            {
-                check.status = Status::NotTested;
-            }
-        }
     }
 
     /// Gives a real run the summary of a simulated one, so that the same checks apply.
@@ -468,13 +460,20 @@ fn times_applied(run: &RealRun, fault: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use isrlab_logs::Logs;
-    use isrlab_runner::Plan;
-    use isrlab_runner::Strictness;
+    use isrlab_protocol::properties::Property;
+    use isrlab_runner::folder::CommandKind;
+    use isrlab_runner::{Plan, Strictness};
     use isrlab_scenarios::Scenario;
     use isrlab_sim::event::Evaluation;
 
     use super::*;
     use crate::FaultResult;
+
+    fn real_cell(scenario: Scenario) -> Cell {
+        let mut plan = Plan::replay(scenario, "t");
+        plan.kind = CommandKind::Reproduce;
+        plan.prepare(0).unwrap()
+    }
 
     fn clean_run(metadata: PartitionMetadata, faults: Vec<FaultResult>) -> RealRun {
         let mut run = RealRun {
@@ -503,9 +502,8 @@ mod tests {
         let scenario = Scenario::from_library("forgotten-proposal").unwrap();
         let (text, _) = scenario.source_text().rsplit_once("[[expect]]").unwrap();
         let text = text.to_owned() + tables;
-        let cell = Plan::replay(Scenario::parse(&text, "t").unwrap(), "t")
-            .prepare(0)
-            .unwrap();
+        let mut cell = real_cell(Scenario::parse(&text, "t").unwrap());
+        cell.policy.strictness = strictness;
         let trigger = RequiredEvents::new(&cell, || false).unwrap();
 
         let mut metadata = PartitionMetadata::new(&[1, 2, 3]);
@@ -536,13 +534,13 @@ mod tests {
         }
 
         change(&mut run, trigger.violation.unwrap());
-        trigger.judge(&run).outcome(strictness).exit_code() as u8
+        trigger.judge(&run).outcome().exit_code() as u8
     }
 
     #[test]
     fn a_pass_needs_the_trigger_and_a_sound_cluster() {
         let code =
-            |change: fn(&mut RealRun)| exit_code("", Strictness::Lenient, |run, _| change(run));
+            |change: fn(&mut RealRun)| exit_code("", Strictness::Exploration, |run, _| change(run));
         assert_eq!(exit_code("", Strictness::Strict, |_, _| ()), 0);
         assert_eq!(code(|run| run.metadata[0].states.truncate(3)), 3);
         assert_eq!(code(|run| run.faults[5].status = FaultStatus::NoEffect), 3);
@@ -567,7 +565,7 @@ mod tests {
                 run.recording.disturbances = vec!["late".into(); delays];
             };
             assert_eq!(
-                exit_code("", Strictness::Lenient, change),
+                exit_code("", Strictness::Exploration, change),
                 code,
                 "{property:?}"
             );
@@ -577,7 +575,7 @@ mod tests {
     #[test]
     fn simulated_flapping_leaves_a_real_run_complete() {
         let scenario = Scenario::from_library("kafka-4485-scaled").unwrap();
-        let cell = Plan::replay(scenario, "t").prepare(0).unwrap();
+        let cell = real_cell(scenario);
         let trigger = RequiredEvents::new(&cell, || false).unwrap();
         assert_eq!(
             trigger.simulated.history.violations[0].property,
@@ -589,14 +587,14 @@ mod tests {
             .iter()
             .find(|check| check.name == "stays-in-isr");
         assert_eq!(check.unwrap().status, Status::NotTested);
-        assert_eq!(record.outcome(Strictness::Lenient).exit_code() as u8, 0);
+        assert_eq!(record.outcome().exit_code() as u8, 0);
     }
 
     #[test]
     fn a_missed_fault_leaves_a_failed_expectation_untested() {
         let table = "[[expect]]\nthat = 'it'\nholds = 'isr_flaps == 0'";
         let miss = |run: &mut RealRun, _| run.faults[5].status = FaultStatus::NotTriggered;
-        assert_eq!(exit_code(table, Strictness::Lenient, miss), 3);
+        assert_eq!(exit_code(table, Strictness::Exploration, miss), 3);
     }
 
     #[test]
@@ -620,7 +618,7 @@ mod tests {
         ] {
             let table = format!("[[expect]]\nthat = 'it'\nholds = '{holds}'");
             assert_eq!(
-                [Strictness::Lenient, Strictness::Strict].map(|strictness| exit_code(
+                [Strictness::Exploration, Strictness::Strict].map(|strictness| exit_code(
                     &table,
                     strictness,
                     |_, _| ()

@@ -20,8 +20,8 @@ use std::sync::Arc;
 pub(crate) use excuses::Situation;
 pub use expected::{ExpectedResult, SnapshotComparison, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
-use isrlab_runner::{CheckId, Gate, Status, Strictness};
 use isrlab_scenarios::CheckNames;
+use isrlab_verdicts::{Gate, Policy, Source, Strictness};
 use itertools::Itertools;
 pub use judged::Judged;
 pub(crate) use results::CellSource;
@@ -84,12 +84,17 @@ pub struct CheckRequest {
 }
 
 impl CheckRequest {
-    /// Returns the strictness that `--strict` selects.
+    /// Returns how much the check demands.
     pub fn strictness(&self) -> Strictness {
-        if self.strict {
-            Strictness::Strict
-        } else {
-            Strictness::Lenient
+        Strictness::of(self.strict, &Gate::default(), false)
+    }
+
+    /// Returns the policy that judges the results of the searches.
+    pub fn policy(&self) -> Policy {
+        Policy {
+            gate: self.gate.clone(),
+            strictness: self.strictness(),
+            source: Source::Model,
         }
     }
 
@@ -132,13 +137,6 @@ impl CheckRequest {
         )
     }
 
-    /// Whether the gate excuses a violation of this guarantee.
-    pub(crate) fn allows(&self, property: &str) -> bool {
-        let id = CheckId::Model(property.to_owned());
-        self.gate
-            .allows(&isrlab_runner::Check::new(id, Status::Violated, ""))
-    }
-
     /// Whether `--property` or `--require` names the property.
     pub(crate) fn names(&self, property: &str) -> bool {
         self.gate.requires(property) || self.properties.iter().any(|named| named == property)
@@ -168,13 +166,13 @@ impl CheckRequest {
         } else if !self.gate.require.is_empty() {
             self.gate.requires(name)
         } else {
-            self.kind_of(name, kind) == PropertyKind::Guarantee && !self.allows(name)
+            self.kind_of(name, kind) == PropertyKind::Guarantee && !self.gate.allows_in_model(name)
         }
     }
 
     /// Returns the kind that a property has under this request.
     pub(crate) fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
-        let is_forbidden_loss = self.strict && kind == PropertyKind::AllowedLoss;
+        let is_forbidden_loss = self.strictness().is_test() && kind == PropertyKind::AllowedLoss;
         if self.gate.requires(property) || is_forbidden_loss {
             PropertyKind::Guarantee
         } else {

@@ -36,7 +36,9 @@ use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, StopReason, Verdict};
-use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Gate, Status, Strictness};
+use isrlab_verdicts::{
+    CheckId, CheckKind, CheckTotal, Fact, Foreseen, Gap, Observation, Observed, Policy, judge,
+};
 use itertools::Itertools;
 use serde::Serialize;
 
@@ -118,9 +120,9 @@ pub struct ModelCheckResults {
     pub unexercised: Vec<String>,
     /// The judged properties, the actions, and the comparisons of the user's rules that no search has tested.
     pub untested: Vec<String>,
-    /// The user's `--require` and `--allow`.
+    /// The user's `--require`, `--allow` and `--strict`.
     #[serde(skip)]
-    pub gate: Gate,
+    pub policy: Policy,
     /// The properties that decide the verdict.
     #[serde(skip)]
     pub judged: Judged,
@@ -221,13 +223,13 @@ impl ModelCell {
         }
     }
 
-    /// Decides whether a violation passes (`Allowed`) or fails (`Violated`), before the gate applies.
-    fn status_of_violation(&self) -> Status {
+    /// Returns whether a violation is known: it is stored or listed, or the model does not promise the property.
+    fn foreseen(&self) -> Foreseen {
         let is_promised = self.kind == PropertyKind::Guarantee && self.excuse.is_none();
         if is_promised && !self.is_expected {
-            Status::Violated
+            Foreseen::No
         } else {
-            Status::Allowed
+            Foreseen::Expected
         }
     }
 }
@@ -283,7 +285,7 @@ impl Sentence {
             property: property.to_owned(),
             kind,
             allowed: kind == PropertyKind::AllowedLoss
-                || (kind == PropertyKind::Guarantee && request.allows(property)),
+                || (kind == PropertyKind::Guarantee && request.gate.allows_in_model(property)),
             violation: None,
             results: Vec::new(),
         }
@@ -387,65 +389,48 @@ impl ModelCheckResults {
     }
 
     /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
-    pub fn checks(
-        &self,
-        strictness: Strictness,
-        story: impl Fn(&Trace) -> String,
-    ) -> Vec<CheckTotal> {
+    pub fn checks(&self, story: impl Fn(&Trace) -> String) -> Vec<CheckTotal> {
         let mut totals = Vec::new();
         for cell in &self.matrix {
             if !self.judged.contains(&cell.property) {
                 continue;
             }
 
-            let mut check = self.check_of(cell);
-            if let Some(trace) = self.trace(cell)
-                && self.is_failure(cell)
-            {
-                check.evidence += &format!("\n{}", story(trace));
-            }
+            let trace = self.trace(cell).filter(|_| self.is_failure(cell));
+            let observation = self.observation(cell, trace.map(&story));
             totals.push(CheckTotal {
                 profile: cell.profile.clone(),
                 settings: cell.model.clone(),
-                ..CheckTotal::new(check, strictness)
+                ..CheckTotal::new(observation, &self.policy)
             });
         }
 
         totals.extend(self.untested_requirements());
-        for check in self.open_questions(story) {
-            totals.push(CheckTotal::new(check, strictness));
+        for question in self.open_questions(story) {
+            totals.push(CheckTotal::new(question, &self.policy));
         }
         totals
     }
 
     /// Returns checks for what the searches leave open: untested parts, unconfirmed violations, and an early stop.
-    fn open_questions(&self, story: impl Fn(&Trace) -> String) -> Vec<Check> {
+    fn open_questions(&self, story: impl Fn(&Trace) -> String) -> Vec<Observation> {
         let mut checks = Vec::new();
         if !self.matrix.is_empty() {
-            checks.extend(self.untested.iter().map(|name| Check {
+            checks.extend(self.untested.iter().map(|name| Observation {
                 kind: CheckKind::Premise,
-                ..Check::not_tested(CheckId::Model(name.clone()), "never tested")
+                ..Observation::not_tested(CheckId::Model(name.clone()), "never tested")
             }));
         }
 
         for cell in self.unconfirmed() {
             let id = CheckId::Unconfirmed(cell.property.clone(), cell.profile.clone());
             let steps = self.trace(cell).map_or(UNCONFIRMED.to_owned(), &story);
-            let status = if self.allows(&cell.property) {
-                Status::Allowed
-            } else {
-                Status::NotTested
-            };
-            checks.push(Check::new(id, status, steps));
+            checks.push(Observation::not_tested(id, steps));
         }
 
         if let Some(reason) = self.reached_limit() {
             let evidence = format!("stopped by {reason}");
-            checks.push(Check::new(
-                Fact::SearchesComplete,
-                Status::NotTested,
-                evidence,
-            ));
+            checks.push(Observation::not_tested(Fact::SearchesComplete, evidence));
         }
         checks
     }
@@ -479,13 +464,13 @@ impl ModelCheckResults {
                 .matrix
                 .iter()
                 .filter(|cell| cell.profile == *profile && !self.is_overruled_by_unconfirmed(cell))
-                .map(|cell| self.check_of(cell))
+                .map(|cell| self.observation(cell, None))
                 .collect_vec();
 
-            for check in self.gate.untested(checks.iter()) {
+            for gap in self.policy.gate.untested(checks.iter()) {
                 totals.push(CheckTotal {
                     profile: profile.clone(),
-                    ..CheckTotal::new(check, Strictness::Lenient)
+                    ..CheckTotal::new(gap, &self.policy)
                 });
             }
         }
@@ -503,38 +488,36 @@ impl ModelCheckResults {
             })
     }
 
-    /// Returns the check of a cell. Its status is `Violated` only if it fails.
-    fn check_of(&self, cell: &ModelCell) -> Check {
-        let id = CheckId::Model(cell.property.clone());
+    /// Returns what the search of a cell has shown. The `story` of its counterexample ends the evidence.
+    fn observation(&self, cell: &ModelCell, story: Option<String>) -> Observation {
+        let told = |evidence: String| [evidence].into_iter().chain(story).join("\n");
+        let property = cell.property.clone();
         if self.survey && cell.comparison.is_changed() {
-            let evidence = cell.comparison.to_string();
-            return Check::new(id, Status::Violated, evidence);
+            let evidence = told(cell.comparison.to_string());
+            return Observation::violated(CheckId::Stored(property), evidence);
         }
 
-        let kind = match cell.kind {
-            PropertyKind::Guarantee => CheckKind::Guarantee,
-            PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
-            PropertyKind::Probe => CheckKind::Probe,
-        };
         let statement = &self.property(cell).statement;
         let violated = match cell.excuse {
             Some(reason) => format!("{statement} (known violation: {reason})"),
             None => statement.clone(),
         };
-        let (status, evidence) = match cell.verdict {
-            Verdict::Violated => (cell.status_of_violation(), &*violated),
-            Verdict::Holds => (Status::Held, ""),
-            Verdict::NotTested => (Status::NotTested, ""),
-            Verdict::Inconclusive if cell.is_unconfirmed => (Status::NotTested, UNCONFIRMED),
-            Verdict::Inconclusive => (Status::NotTested, "the search ended early"),
+        let untested = Observed::NotTested(Gap::Premise);
+        let (result, evidence) = match cell.verdict {
+            Verdict::Violated => (Observed::Violated(cell.foreseen()), &*told(violated)),
+            Verdict::Holds => (Observed::Held, ""),
+            Verdict::NotTested => (untested, ""),
+            Verdict::Inconclusive if cell.is_unconfirmed => (untested, UNCONFIRMED),
+            Verdict::Inconclusive => (untested, "the search ended early"),
         };
-
-        let mut check = Check {
-            kind,
-            ..Check::new(id, status, evidence)
-        };
-        self.gate.apply(&mut check);
-        check
+        Observation {
+            kind: match cell.kind {
+                PropertyKind::Guarantee => CheckKind::Guarantee,
+                PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
+                PropertyKind::Probe => CheckKind::Probe,
+            },
+            ..Observation::new(CheckId::Model(property), result, evidence)
+        }
     }
 
     /// Whether the settings or `--allow` permit a violation of this property.
@@ -552,7 +535,10 @@ impl ModelCheckResults {
 
     /// Whether a cell fails the check.
     pub fn is_failure(&self, cell: &ModelCell) -> bool {
-        self.judged.contains(&cell.property) && self.check_of(cell).status == Status::Violated
+        self.judged.contains(&cell.property)
+            && judge(&self.observation(cell, None), &self.policy)
+                .outcome
+                .is_failure()
     }
 
     /// Whether any cell fails the check.

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 use isrlab_checker::{Limits, Report, StopReason, Verdict, free_memory, release_memory};
 use itertools::Itertools;
+use rayon::prelude::*;
+use rayon::{ThreadBuilder, ThreadPoolBuilder};
 
 use super::budget::SearchBudget;
 use super::expected::{ExpectedResult, violated_in};
@@ -207,7 +209,8 @@ impl<'a> SearchRunner<'a> {
         let fitting = free_memory().map_or(usize::MAX, |free| (free / MEMORY_PER_THREAD) as usize);
         self.request
             .threads
-            .unwrap_or_else(isrlab_runner::cores)
+            .or_else(|| std::thread::available_parallelism().ok().map(usize::from))
+            .unwrap_or(1)
             .min(fitting)
             .max(1)
     }
@@ -234,13 +237,13 @@ impl<'a> SearchRunner<'a> {
             let result = search(indices[number], &limits.remaining(started), &states[number]);
             let unfinished = indices.len() - finished.fetch_add(1, Relaxed) - 1;
             threads_per_search.fetch_max(share(unfinished), Relaxed);
-            Ok(Some(result))
+            result
         };
 
         let earlier_searches = self.finished_state_counts.len();
         let earlier_states: u64 = self.finished_state_counts.iter().sum();
-        let results = std::thread::scope(|scope| {
-            let pool = scope.spawn(|| isrlab_runner::parallel(threads, indices.len(), task));
+        std::thread::scope(|scope| {
+            let pool = scope.spawn(|| in_order(threads, indices.len(), task));
             while !pool.is_finished() {
                 std::thread::sleep(PROGRESS_INTERVAL);
                 let finished = finished.load(Relaxed);
@@ -254,7 +257,19 @@ impl<'a> SearchRunner<'a> {
                 }
             }
             pool.join().expect("no search panics")
-        });
-        results.expect("no task returns an error")
+        })
     }
+}
+
+/// Starts `task` with each number below `count`, from the lowest, and returns the results in that order.
+fn in_order<R: Send>(threads: usize, count: usize, task: impl Fn(usize) -> R + Sync) -> Vec<R> {
+    let pool = ThreadPoolBuilder::new().num_threads(threads.min(count).max(1));
+    let numbered = || (0..count).par_bridge().map(|number| (number, task(number)));
+    let mut results: Vec<_> = pool
+        .build_scoped(ThreadBuilder::run, |pool| {
+            pool.install(|| numbered().collect())
+        })
+        .expect("the system can start threads");
+    results.sort_by_key(|(number, _)| *number);
+    results.into_iter().map(|(_, result)| result).collect()
 }

@@ -122,7 +122,7 @@ impl SearchResults {
             matrix: self.matrix,
             reports: self.reports,
             untested: self.untested,
-            gate: request.gate.clone(),
+            policy: request.policy(),
             judged,
             ..ModelCheckResults::default()
         };

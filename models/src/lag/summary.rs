@@ -172,12 +172,12 @@ fn verdicts(results: &ModelCheckResults) -> Vec<String> {
         let violated =
             |matches: &dyn Fn(&ModelCell) -> bool| violated_guarantees(results, name, matches);
 
-        if let Some(required) = violated(&|cell| results.gate.requires(&cell.property)) {
+        if let Some(required) = violated(&|cell| results.policy.gate.requires(&cell.property)) {
             failures.push(format!("{name} violates {required}, which you require."));
         }
-        if let Some(broken) =
-            violated(&|cell| results.is_failure(cell) && !results.gate.requires(&cell.property))
-        {
+        if let Some(broken) = violated(&|cell| {
+            results.is_failure(cell) && !results.policy.gate.requires(&cell.property)
+        }) {
             failures.push(format!("{name} violates {broken}."));
         }
 

@@ -370,7 +370,7 @@ fn glossary_block(glossary: &Glossary) -> Block {
 fn is_shown(sentence: &Sentence, results: &ModelCheckResults, view: &CheckView) -> bool {
     let name = &sentence.property;
     if !view.properties.is_empty() {
-        return view.properties.contains(name) || results.gate.requires(name);
+        return view.properties.contains(name) || results.policy.gate.requires(name);
     }
 
     // A survey has known violations. Under a selection, the user must also see one that --allow has accepted.
@@ -386,7 +386,7 @@ fn is_shown(sentence: &Sentence, results: &ModelCheckResults, view: &CheckView) 
         .any(|cell| results.is_failure(cell) || (!results.survey && is_unexcused(cell)));
 
     let is_secondary = results.secondary.contains(&name.as_str());
-    !is_secondary || needs_attention || results.gate.requires(name)
+    !is_secondary || needs_attention || results.policy.gate.requires(name)
 }
 
 /// Returns the table of properties. The terminal has a shorter one by default.

@@ -392,7 +392,7 @@ impl<'a> RunTables<'a> {
 
     fn write_summary_row(&mut self, record: &RunRecord) -> Result<(), RunError> {
         let untested = self.untested.as_deref().unwrap_or_default();
-        let outcome = record.outcome_among_seeds(self.identity.plan.strictness(), untested);
+        let outcome = record.outcome_among_seeds(untested);
         let identity = self.identity.fields(Some(record.cell), Some(record.seed));
         let row = SummaryRow::new(record, outcome, &self.omitted);
         self.summary.push((&identity, row))

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A command that writes a folder of results. It labels files and documents; shared code does not branch on it.
+/// A command that writes a folder of results. It labels files and documents, and selects the policy of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]

@@ -1,13 +1,14 @@
-//! Turns the summary of a run into its checks.
+//! Turns the summary of a run into [`Observation`]s.
 //!
-//! The checks cover the built-in properties, the user's invariants and expectations, and whether each fault happened.
-//! They also list each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
+//! They cover the built-in properties, the user's invariants and expectations, and whether each fault happened.
+//! They also note each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
 
 use isrlab_protocol::formula::LagInput;
 use isrlab_protocol::membership::IsrRule;
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::Safeguard;
-use isrlab_scenarios::{Expectation, ExpectationObserver};
+use isrlab_scenarios::{
+    Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Safeguard, Scenario,
+};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Allowance, Cause, Evaluation};
 use isrlab_sim::history;
@@ -18,11 +19,11 @@ use isrlab_sim::summary::{
 };
 use itertools::Itertools;
 
-use crate::verdicts::harm::value;
 use crate::{
-    Cell, Check, CheckId, CheckKind, Fact, InvariantFacts, Lack, MAIN_METRICS, MainMetric, Policy,
-    Status, Violation,
+    Cell, CheckId, CheckKind, Fact, Foreseen, Gap, InvariantFacts, MAIN_METRICS, MainMetric,
+    Observation, Observed, Violation,
 };
+use isrlab_verdicts::harm::value;
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// A longer controlled shutdown is a harm. The text of [`Fact::SlowShutdown`] names this limit.
@@ -32,92 +33,125 @@ const LAG_UNKNOWN_MS: f64 = 1_000.0;
 /// A cluster keeps up if it appends this share of the offered records. A higher share would report milder overloads.
 const KEEPING_UP_SHARE: f64 = 0.95;
 
-/// Returns the checks of a run that reached its end.
-pub(crate) fn checks(
+/// Returns the observations of a run that reached its end.
+pub(crate) fn observations(
     cell: &Cell,
     expectations: &ExpectationObserver,
     summary: &RunSummary,
-) -> Vec<Check> {
+) -> Vec<Observation> {
     let scenario = &cell.scenario;
-    let mut checks = properties(cell, summary);
+    let mut seen = violated_properties(cell, summary);
+    seen.extend(other_properties(cell, summary));
     for result in &summary.invariants {
-        checks.push(invariant(cell, summary, result));
+        seen.push(invariant(cell, summary, result));
     }
 
-    for verdict in scenario.evaluate(&cell.spec.profile, expectations, summary) {
-        let expectation = &scenario.expectations()[verdict.index];
-        if verdict.status == Status::Held
-            && let Some((property, at)) = expectation.violation_at()
+    for result in scenario.evaluate(&cell.spec.profile, expectations, summary) {
+        if result.status == ExpectationStatus::Held
+            && let Some((property, at)) = scenario.expectations()[result.index].violation_at()
         {
-            add_expected_violation(&mut checks, property, at);
+            add_expected_violation(&mut seen, property, at);
         }
-        let limits_losses = verdict.failed_metrics.contains(&MetricId::RecordsLost);
-        let losses = summary.history.losses.iter().map(|loss| loss.allowed_by);
-        let lacks_fault =
-            verdict.status == Status::NotTested && expectation.awaits_idle_fault(summary);
-        checks.push(Check {
-            lacks: lacks_fault.then_some(Lack::Fault),
-            allowing_settings: allowing_settings(losses.filter(|_| limits_losses)),
-            margins: verdict.margins,
-            measurement: verdict.measurement.map(Box::new),
-            ..Check::of_expectation(scenario, expectation, verdict.status, verdict.evidence)
-        });
+        seen.push(expectation(scenario, summary, result));
     }
 
     // A pass means less if a fault, a formula or the whole run had nothing to do.
-    for (name, count) in &summary.exercised.faults {
-        let id = CheckId::Fault(name.to_string());
-        if summary.exercised.partial_faults.contains(name) {
-            checks.push(Check {
-                lacks: Some(Lack::WholeFault),
-                ..Check::not_tested(
-                    id,
-                    "one of its brokers was not running, and so kept its disk",
-                )
-            });
-        } else if *count > 0 {
-            checks.push(Check::new(id, Status::Held, ""));
-        } else {
-            let reason = summary.exercised.idle_faults.get(name);
-            checks.push(Check {
-                lacks: Some(Lack::Fault),
-                ..Check::not_tested(id, reason.cloned().unwrap_or_default())
-            });
-        }
-    }
+    seen.extend(faults(summary));
     for formula in &cell.spec.lag.own_formulas {
         if summary.lag.formula(&formula.name).max.is_none() {
             let id = CheckId::Formula(formula.name.to_string());
             let reason = "its inputs were never all known (see lag.csv)";
-            checks.push(Check::not_tested(id, reason));
+            seen.push(Observation::not_tested(id, reason));
         }
     }
-    checks.extend(unknown_lag(cell, summary, &checks));
+    seen.extend(unknown_lag(cell, summary, &seen));
     if summary.events == 0 {
-        checks.push(Check::not_tested(
-            Fact::NothingRan,
-            "choose a longer --duration",
-        ));
+        let advice = "choose a longer --duration";
+        seen.push(Observation::not_tested(Fact::NothingRan, advice));
     }
 
     for row in MAIN_METRICS {
         if !row.is_harm_in(&cell.spec, summary) {
             continue;
         }
-        let mut check = Check::new(CheckId::Harm(row.metric), Status::Allowed, "");
-        if row.warning.is_some() && !is_covered(row, cell, summary, &checks) {
-            check.kind = CheckKind::UncoveredHarm;
-        }
-        checks.push(check);
+        let kind = if row.warning.is_some() && !is_covered(row, cell, summary, &seen) {
+            CheckKind::UncoveredHarm
+        } else {
+            CheckKind::Harm
+        };
+        seen.push(Observation {
+            kind,
+            ..Observation::new(CheckId::Harm(row.metric), Observed::Noted, "")
+        });
     }
-    checks.extend(other_harms(cell, summary).map(|fact| Check::new(fact, Status::Allowed, "")));
-    checks
+    let harms = other_harms(cell, summary);
+    seen.extend(harms.map(|fact| Observation::new(fact, Observed::Noted, "")));
+    seen
 }
 
-/// Returns a check if a limit on the reported lag held, although its formula had no value for some time.
-fn unknown_lag(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Option<Check> {
-    let held = checks.iter().filter(|check| check.status == Status::Held);
-    let indexes = held.filter_map(|check| check.id.expectation());
+/// Creates an observation about one of the scenario's expectations, with its sentence and its place.
+pub(crate) fn of_expectation(
+    scenario: &Scenario,
+    expectation: &Expectation,
+    result: Observed,
+    evidence: impl Into<String>,
+) -> Observation {
+    Observation {
+        name: expectation.sentence().to_owned(),
+        place: scenario.location_of(expectation),
+        ..Observation::new(CheckId::Expectation(expectation.index()), result, evidence)
+    }
+}
+
+/// Converts the result of an expectation.
+pub(crate) fn expectation(
+    scenario: &Scenario,
+    summary: &RunSummary,
+    result: ExpectationResult,
+) -> Observation {
+    let expectation = &scenario.expectations()[result.index];
+    let observed = match result.status {
+        ExpectationStatus::Held => Observed::Held,
+        ExpectationStatus::Violated => Observed::Violated(Foreseen::No),
+        ExpectationStatus::NotTested if expectation.awaits_idle_fault(summary) => {
+            Observed::NotTested(Gap::Fault)
+        }
+        ExpectationStatus::NotTested => Observed::NotTested(Gap::Premise),
+    };
+
+    let limits_losses = result.failed_metrics.contains(&MetricId::RecordsLost);
+    let losses = summary.history.losses.iter().map(|loss| loss.allowed_by);
+    Observation {
+        allowing_settings: allowing_settings(losses.filter(|_| limits_losses)),
+        margins: result.margins,
+        measurement: result.measurement.map(Box::new),
+        ..of_expectation(scenario, expectation, observed, result.evidence)
+    }
+}
+
+/// Observes whether each fault happened.
+fn faults(summary: &RunSummary) -> impl Iterator<Item = Observation> {
+    let exercised = &summary.exercised;
+    exercised.faults.iter().map(|(name, count)| {
+        let id = CheckId::Fault(name.to_string());
+        if exercised.partial_faults.contains(name) {
+            let reason = "one of its brokers was not running, and so kept its disk";
+            Observation::new(id, Observed::NotTested(Gap::WholeFault), reason)
+        } else if *count > 0 {
+            Observation::held(id)
+        } else {
+            let reason = exercised.idle_faults.get(name).cloned().unwrap_or_default();
+            Observation::new(id, Observed::NotTested(Gap::Fault), reason)
+        }
+    })
+}
+
+/// Returns an observation if a limit on the reported lag held, although its formula had no value for some time.
+fn unknown_lag(cell: &Cell, summary: &RunSummary, seen: &[Observation]) -> Option<Observation> {
+    let held = seen
+        .iter()
+        .filter(|observation| observation.result == Observed::Held);
+    let indexes = held.filter_map(|observation| observation.id.expectation());
     let expectations = indexes.map(|index| &cell.scenario.expectations()[index]);
     let limits = expectations.filter(|expectation| {
         let metrics = expectation.metrics();
@@ -133,7 +167,7 @@ fn unknown_lag(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Option<Ch
     let longest_ms = times_ms.fold(0.0, f64::max);
     (longest_ms > LAG_UNKNOWN_MS).then(|| {
         let evidence = format!("{:.1} s", longest_ms / 1e3);
-        Check::new(Fact::LagUnknown, Status::Allowed, evidence)
+        Observation::new(Fact::LagUnknown, Observed::Noted, evidence)
     })
 }
 
@@ -146,56 +180,42 @@ fn allowing_settings(
     (!allowances.is_empty()).then(|| settings.dedup().collect())
 }
 
-/// Turns a violation of `candidates-complete` into a warning if a known bug of the simulated version causes it.
-///
-/// For example, every election before Kafka 0.11 can have one (KAFKA-1211). A loss that follows still fails the run.
-pub(crate) fn excuse_known_risk(check: &mut Check) {
-    let is_risk = check.kind == CheckKind::Guarantee && check.is(Property::CandidatesComplete);
-    let is_known = check.cause.and_then(Cause::defect).is_some();
-    if is_risk && is_known && check.status == Status::Violated && check.policy.is_none() {
-        check.status = Status::Allowed;
-        check.policy = Some(Policy::KnownRisk);
-    }
-}
-
 /// Reports a property that was violated at one moment, unless the history shows a violation too.
-fn add_expected_violation(checks: &mut Vec<Check>, property: Property, at: SimTime) {
-    checks.retain(|check| !check.is(property) || check.has_violation());
-    if !checks.iter().any(|check| check.is(property)) {
-        checks.push(Check::new(property, Status::Allowed, format!("at {at}")));
+fn add_expected_violation(seen: &mut Vec<Observation>, property: Property, at: SimTime) {
+    seen.retain(|observation| !observation.is(property) || observation.is_violated());
+    if !seen.iter().any(|observation| observation.is(property)) {
+        let result = Observed::Violated(Foreseen::Expected);
+        seen.push(Observation::new(property, result, format!("at {at}")));
     }
 }
 
-/// Returns a check for each violated property and cause, and then one for each other property that applies.
-fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
-    let mut checks = violated_properties(cell, summary);
-    checks.extend(other_properties(cell, summary));
+/// Returns whether a violation was known before the run.
+fn foreseen(cell: &Cell, summary: &RunSummary, found: &history::PartitionViolation) -> Foreseen {
+    // For example, every election before Kafka 0.11 can put records at risk (KAFKA-1211).
+    let is_known_risk = found.property == Property::CandidatesComplete
+        && found.allowed_by.is_none()
+        && found.cause.defect().is_some();
 
-    let rule = cell.spec.profile.custom_rule();
-    for check in &mut checks {
-        if check.cause == Some(Cause::Unknown) {
-            check.suspected_rule = rule.map(|rule| rule.name().into());
-            let is_removal =
-                check.is(Property::StaysInIsr) || check.is(Property::NewLeaderKeepsIsr);
-            check.is_decided_by_rule = is_removal && rule.is_some_and(IsrRule::decides_removals);
-        }
+    if cell.scenario.expects(&cell.spec.profile, found, summary) {
+        Foreseen::Expected
+    } else if is_known_risk {
+        Foreseen::KnownRisk
+    } else {
+        Foreseen::No
     }
-    checks
 }
 
-/// Returns the check of one violation in one partition.
-fn violation_check(
+/// Observes one violation in one partition.
+fn violation(
     cell: &Cell,
     summary: &RunSummary,
     found: &history::PartitionViolation,
-) -> Check {
+) -> Observation {
     let findings = &summary.history;
-    let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
-    let status = if is_expected {
-        Status::Allowed
-    } else {
-        Status::Violated
-    };
+    let is_removal = matches!(
+        found.property,
+        Property::StaysInIsr | Property::NewLeaderKeepsIsr
+    );
 
     let evidence = if found.cause == Cause::OwnFormula {
         let own = summary
@@ -210,12 +230,7 @@ fn violation_check(
         format!(
             "broker {holder} truncated its copies after broker {leader} was elected as the last known leader"
         )
-    } else if found.cause == Cause::Unknown
-        && matches!(
-            found.property,
-            Property::StaysInIsr | Property::NewLeaderKeepsIsr
-        )
-    {
+    } else if found.cause == Cause::Unknown && is_removal {
         let gap_ns = cell.spec.replication.replica_lag_time_max.as_nanos() / 2;
         format!(
             "a follower keeps up if it fetches all new records at least every {}, which is half of \
@@ -226,11 +241,36 @@ fn violation_check(
         findings.repetition_note("")
     };
 
-    let mut check = Check {
+    // The observation of the whole run adds up the partitions, so look at the losses of all of them.
+    let lost_every_copy = found.property == Property::CommittedIsKept
+        && matches!(found.allowed_by, Some(Allowance::DestroyedCopies(_)))
+        && findings
+            .losses
+            .iter()
+            .filter(|loss| (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by))
+            .all(|loss| loss.destroyed_everywhere);
+    let allowing_settings = if lost_every_copy {
+        Some(Vec::new())
+    } else {
+        allowing_settings([found.allowed_by].into_iter())
+    };
+
+    let rule = cell.spec.profile.custom_rule();
+    let suspected_rule = rule.filter(|_| found.cause == Cause::Unknown);
+    let result = Observed::Violated(foreseen(cell, summary, found));
+    let plain = Observation::new(found.property, result, evidence);
+    Observation {
+        kind: match plain.kind {
+            CheckKind::Guarantee if found.allowed_by.is_some() => CheckKind::AllowedLoss,
+            kind => kind,
+        },
         cause: Some(found.cause),
-        allowing_settings: allowing_settings([found.allowed_by].into_iter()),
+        suspected_rule: suspected_rule.map(|rule| rule.name().into()),
+        is_decided_by_rule: is_removal && suspected_rule.is_some_and(IsrRule::decides_removals),
+        allowing_settings,
         violation: Some(Box::new(Violation {
             allowed_by: found.allowed_by.map(|setting| setting.to_string()),
+            lost_every_copy,
             at_ns: found.at.as_nanos(),
             partition: cell.layout.partitions[found.partition].to_string(),
             broker: found.broker,
@@ -238,74 +278,54 @@ fn violation_check(
             records: found.records,
             invariant: None,
         })),
-        ..Check::new(found.property, status, evidence)
-    };
-    if check.kind == CheckKind::Guarantee && found.allowed_by.is_some() {
-        check.kind = CheckKind::AllowedLoss;
+        ..plain
     }
-
-    // The check of the whole run adds up the partitions, so look at the losses of all of them.
-    let is_beyond_settings = findings
-        .losses
-        .iter()
-        .filter(|loss| (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by))
-        .all(|loss| loss.destroyed_everywhere);
-    let is_destroyed = matches!(found.allowed_by, Some(Allowance::DestroyedCopies(_)));
-    if found.property == Property::CommittedIsKept && is_destroyed && is_beyond_settings {
-        check.allowing_settings = Some(Vec::new());
-    }
-    check
 }
 
-/// Returns a check for each violated property and cause, added up over the partitions.
-fn violated_properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
-    let mut checks: Vec<Check> = Vec::new();
+/// Observes each violated property and cause, added up over the partitions.
+fn violated_properties(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
+    let mut seen: Vec<Observation> = Vec::new();
     for found in &summary.history.violations {
-        let check = violation_check(cell, summary, found);
-        let same = checks
+        let observation = violation(cell, summary, found);
+        let same = seen
             .iter_mut()
-            .find(|other| other.key() == check.key() && other.status == check.status);
+            .find(|other| other.key() == observation.key() && other.result == observation.result);
         match same.and_then(|same| same.violation.as_mut()) {
             Some(sum) => {
                 sum.partitions += u64::from(found.broker.is_none());
                 sum.records += found.records;
             }
-            None => checks.push(check),
+            None => seen.push(observation),
         }
     }
 
     // Violations that affect records come first. A loss comes before the risk that led to it (`candidates-complete`).
-    checks.sort_by_key(|check| {
-        let has_no_records = check
+    seen.sort_by_key(|observation| {
+        let has_no_records = observation
             .violation
             .as_ref()
             .map(|violation| violation.records == 0);
-        (has_no_records, check.is(Property::CandidatesComplete))
+        (has_no_records, observation.is(Property::CandidatesComplete))
     });
-    checks
+    seen
 }
 
-/// Returns a check for each property that held, or that applies but was not tested.
-fn other_properties(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = Check> {
+/// Observes each property that held, or that applies but was not tested.
+fn other_properties(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = Observation> {
     let subject = cell.spec.subject();
     Property::ALL.iter().filter_map(move |&property| {
-        let evaluation = summary.history.evaluations.get(property);
-        let (status, reason) = match evaluation {
-            Some(Evaluation::Held) => (Status::Held, String::new()),
-            Some(Evaluation::NotPromised(reason) | Evaluation::NotTested(reason)) => {
-                (Status::NotTested, reason.to_owned())
+        match summary.history.evaluations.get(property) {
+            Some(Evaluation::Held) => Some(Observation::held(property)),
+            Some(Evaluation::NotPromised(reason)) => {
+                Some(Observation::new(property, Observed::NotPromised, reason))
             }
-            None if property.applies(&subject) => (
-                Status::NotTested,
-                format!("tested only if {}", property.premise()),
-            ),
-            Some(Evaluation::Violated(_)) | None => return None,
-        };
-
-        Some(Check {
-            was_false: matches!(evaluation, Some(Evaluation::NotPromised(_))),
-            ..Check::new(property, status, reason)
-        })
+            Some(Evaluation::NotTested(reason)) => Some(Observation::not_tested(property, reason)),
+            None if property.applies(&subject) => {
+                let reason = format!("tested only if {}", property.premise());
+                Some(Observation::not_tested(property, reason))
+            }
+            Some(Evaluation::Violated(_)) | None => None,
+        }
     })
 }
 
@@ -325,32 +345,32 @@ fn describe_report(report: &FormulaViolation) -> String {
     )
 }
 
-/// Returns the status of an invariant, and the evidence for it.
-fn invariant_status(
+/// Returns the result of an invariant, and the evidence for it.
+fn invariant_result(
     cell: &Cell,
     summary: &RunSummary,
     result: &InvariantResult,
-) -> (Status, String) {
+) -> (Observed, String) {
     if result.violation.is_some() {
         let profile = &cell.spec.profile;
         let is_expected = cell
             .scenario
             .expects_invariant(profile, &result.name, summary);
-        let status = if is_expected {
-            Status::Allowed
+        let foreseen = if is_expected {
+            Foreseen::Expected
         } else {
-            Status::Violated
+            Foreseen::No
         };
-        return (status, String::new());
+        return (Observed::Violated(foreseen), String::new());
     }
 
     if let Some(since) = result.open {
         let reason =
             format!("the run ended within its time limit, with the condition false since {since}");
-        return (Status::NotTested, reason);
+        return (Observed::NotTested(Gap::Premise), reason);
     }
     if let Some(reason) = result.untestable {
-        return (Status::NotTested, reason.to_owned());
+        return (Observed::NotTested(Gap::Premise), reason.to_owned());
     }
 
     let qualifier = if result.was_unknown {
@@ -359,19 +379,20 @@ fn invariant_status(
         ""
     };
     if result.is_tested {
-        (Status::Held, format!("{} held{qualifier}", result.text))
+        (Observed::Held, format!("{} held{qualifier}", result.text))
     } else {
         let reason = format!("the situation that it describes never occurred{qualifier}");
-        (Status::NotTested, reason)
+        (Observed::NotTested(Gap::Premise), reason)
     }
 }
 
-/// Returns the check of an `[[invariant]]` table, with the details of its first violation.
-fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
-    let (status, evidence) = invariant_status(cell, summary, result);
+/// Observes an `[[invariant]]` table, with the details of its first violation.
+fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Observation {
+    let (observed, evidence) = invariant_result(cell, summary, result);
     let violation = result.violation.clone().map(|first| Violation {
         broker: None,
         allowed_by: None,
+        lost_every_copy: false,
         at_ns: first.at.as_nanos(),
         partition: cell.layout.partitions[first.partition].to_string(),
         partitions: result.partitions,
@@ -384,32 +405,30 @@ fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Che
         }),
     });
 
-    Check {
+    Observation {
         violation: violation.map(Box::new),
-        ..Check::new(CheckId::Invariant(result.name.clone()), status, evidence)
+        ..Observation::new(CheckId::Invariant(result.name.clone()), observed, evidence)
     }
 }
 
-/// Whether one of the tested `checks` judges the harm of a row, so that it needs no warning.
-fn is_covered(row: &MainMetric, cell: &Cell, summary: &RunSummary, checks: &[Check]) -> bool {
+/// Whether one of the tested `seen` judges the harm of a row, so that it needs no warning.
+fn is_covered(row: &MainMetric, cell: &Cell, summary: &RunSummary, seen: &[Observation]) -> bool {
     let mut violations = summary.history.violations.iter();
     if violations.any(|violation| row.is_violation_of(violation.property)) {
         return true;
     }
 
-    let tested = checks
-        .iter()
-        .filter(|check| check.status != Status::NotTested);
+    let tested = seen.iter().filter(|observation| observation.is_tested());
     let is_tested = |invariant: &&InvariantSpec| {
         let id = CheckId::Invariant(invariant.name.clone());
-        tested.clone().any(|check| check.id == id)
+        tested.clone().any(|observation| observation.id == id)
     };
     let mut invariants = cell.spec.invariants.iter().filter(is_tested);
     if row.is_outage() && invariants.any(InvariantSpec::reads_outages) {
         return true;
     }
 
-    let indexes = tested.filter_map(|check| check.id.expectation());
+    let indexes = tested.filter_map(|observation| observation.id.expectation());
     let expectations = indexes.map(|index| &cell.scenario.expectations()[index]);
     let expectations = expectations.collect_vec();
     row.measured_by()

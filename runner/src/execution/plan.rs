@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 pub use self::command::{options, quoted};
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
-use crate::{Control, Gate, RunError, Statistic, Strictness, VERSION, parallel};
+use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERSION, parallel};
 
 /// The most runs of a plan. A larger plan is refused.
 pub(crate) const RUNS_MAX: usize = 1_000_000_000;
@@ -94,10 +94,8 @@ pub struct Cell {
     pub spec: ClusterSpec,
     /// The names of the partitions of `spec`.
     pub layout: Arc<Layout>,
-    /// Applies to the checks of each run.
-    pub(crate) gate: Gate,
-    /// Whether the fuzzer drew the scenario. A known bug is then a finding even if it only puts records at risk.
-    pub(crate) is_fuzzed: bool,
+    /// Judges the observations of each run.
+    pub policy: Policy,
 }
 
 impl Cell {
@@ -109,12 +107,19 @@ impl Cell {
         let spec = scenario.cluster_spec(profile)?;
         Ok(Cell {
             number,
-            is_fuzzed: false,
             layout: Arc::new(Layout::of(&spec)),
-            gate: Gate::default().with_scenario(&scenario),
+            policy: Policy {
+                gate: Gate::default().with_scenario(&scenario),
+                ..Policy::default()
+            },
             scenario,
             spec,
         })
+    }
+
+    /// Whether the fuzzer drew the scenario.
+    pub(crate) fn is_fuzzed(&self) -> bool {
+        self.policy.source == Source::Fuzzer
     }
 
     /// Returns the cell with other rules in its cluster. `profile` replaces the one that its scenario has adapted.
@@ -127,8 +132,7 @@ impl Cell {
     /// Returns the cell with other settings, and a load of the same length; `None` if they are invalid under `profile`.
     pub(crate) fn with_scenario(&self, scenario: Scenario, profile: &Profile) -> Option<Cell> {
         let mut cell = Cell::new(self.number, scenario, profile).ok()?;
-        cell.gate = self.gate.clone();
-        cell.is_fuzzed = self.is_fuzzed;
+        cell.policy = self.policy.clone();
         cell.spec.duration = self.spec.duration;
         Some(cell)
     }
@@ -349,13 +353,32 @@ impl Plan {
             .collect()
     }
 
-    /// Returns the strictness that `--strict` selects.
+    /// Returns how much the command demands.
     pub fn strictness(&self) -> Strictness {
-        if self.strict {
-            Strictness::Strict
-        } else {
-            Strictness::Lenient
+        Strictness::of(self.strict, &Gate::default(), false)
+    }
+
+    /// Returns the policy that judges the observations of the whole command.
+    pub fn policy(&self) -> Policy {
+        Policy {
+            gate: self.gate.with_scenario(&self.scenario),
+            strictness: self.strictness(),
+            source: match self.kind {
+                CommandKind::Fuzz => Source::Fuzzer,
+                CommandKind::Reproduce => Source::RealBrokers,
+                _ => Source::Simulation,
+            },
         }
+    }
+
+    /// Builds a cell from a variant of the plan's scenario. Its runs are judged like those of the plan.
+    pub(crate) fn cell_with(&self, number: usize, scenario: Scenario) -> Result<Cell, LoadError> {
+        let policy = Policy {
+            gate: self.gate.with_scenario(&scenario),
+            ..self.policy()
+        };
+        let cell = Cell::new(number, scenario, self.profile(number))?;
+        Ok(Cell { policy, ..cell })
     }
 
     /// Returns the first and the last point under each profile. A varied key can add timestamps or limits.
@@ -388,10 +411,7 @@ impl Plan {
     /// # Errors
     /// If the scenario is invalid with the values of this cell.
     pub fn prepare(&self, number: usize) -> Result<Cell, RunError> {
-        let build = |scenario| {
-            let gate = self.gate.with_scenario(&scenario);
-            Cell::new(number, scenario, self.profile(number)).map(|cell| Cell { gate, ..cell })
-        };
+        let build = |scenario| self.cell_with(number, scenario);
         if self.axes.is_empty() {
             return build(self.scenario.clone()).map_err(RunError::refused);
         }
@@ -442,7 +462,8 @@ impl Plan {
 
     fn check_options(&self) -> Result<(), RunError> {
         self.gate
-            .validate(&CheckNames::of_scenario(self.scenario.file()))?;
+            .validate(&CheckNames::of_scenario(self.scenario.file()))
+            .map_err(RunError::refused)?;
         self.check_axes()?;
         self.check_run_count()
     }

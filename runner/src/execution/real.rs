@@ -5,24 +5,25 @@
 //! For example, `records_lost >= 1` fails on the ideal run too, so its failure on real brokers is skipped.
 
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::{Expectation, ExpectationObserver};
+use isrlab_scenarios::{Expectation, ExpectationObserver, ExpectationStatus};
 use isrlab_sim::event::Cause;
 use isrlab_sim::history::PartitionViolation;
 use isrlab_sim::summary::metric::OnRealBrokers;
 use isrlab_sim::summary::{METRICS, Metric, RunSummary};
 use serde::Serialize;
 
+use crate::execution::evaluate::of_expectation;
 use crate::execution::results::no_run_uses;
 use crate::{
-    Cell, Check, CheckId, CheckKind, FinishedRun, Gate, Outcome, Plan, PlanResults, RunRecord,
-    Status,
+    Cell, Check, CheckId, CheckKind, FinishedRun, Gap, Observation, Observed, Outcome, Plan,
+    PlanResults, RunRecord, Source, Stop,
 };
 
 /// The reason why a real run has not tested a check.
 const NOT_OBSERVED: &str = "not observed on real brokers";
 
 /// Whether a real run checks the property of this check.
-fn is_checked(check: &Check) -> bool {
+fn is_checked(check: &Observation) -> bool {
     Property::ALL
         .iter()
         .any(|&property| check.is(property) && property.observability().is_checked())
@@ -71,15 +72,6 @@ pub struct PredictionRow {
     pub is_trivial: bool,
 }
 
-impl Cell {
-    /// Ignores the scenario's key `allow`, because real brokers get no excuse.
-    #[must_use]
-    pub fn without_excuses(mut self) -> Self {
-        self.gate = Gate::default();
-        self
-    }
-}
-
 impl PlanResults {
     /// Adds up runs on real brokers, under the one profile of their build.
     /// No seed selects such a run, so only `command` repeats it.
@@ -89,9 +81,10 @@ impl PlanResults {
     pub fn of_real<E>(
         plan: &Plan,
         command: String,
+        stop: Stop,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let results = PlanResults::add_up(plan, command, records)?;
+        let results = PlanResults::add_up(plan, command, stop, records)?;
 
         let profile = &plan.profiles[0];
         let applies = |expectation: &Expectation| expectation.is_under(profile);
@@ -108,7 +101,7 @@ impl PlanResults {
             // One check is enough to say that.
             let first = results.unchecked().next();
             first
-                .map(|expectation| results.skipped(expectation, reason))
+                .map(|expectation| results.skipped(expectation, Gap::Premise, reason))
                 .into_iter()
                 .collect::<Vec<_>>()
         };
@@ -116,16 +109,48 @@ impl PlanResults {
     }
 }
 
-impl RunRecord {
-    /// Evaluates a run on real brokers. No violated guarantee counts as expected, and nothing unobserved passes.
-    pub fn real(cell: &Cell, summary: RunSummary) -> Self {
-        let scenario = &cell.scenario;
-        // Real brokers send no events to an observer. The expectations that need events are skipped below.
-        let observer = ExpectationObserver::default();
-        let ideal_verdicts =
-            scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
-        let mut record = FinishedRun::new(cell, scenario.seed(), &observer, summary).record;
+/// What a stalled machine or a failed step of the harness can have caused in a real run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Disturbance {
+    /// The run went as planned.
+    #[default]
+    None,
+    /// It can have broken the expectations. A partition is stuck for another reason.
+    Limits,
+    /// It can also have kept the cluster from recovering. Nothing explains a lost or duplicated record.
+    LimitsAndRecovery,
+}
 
+impl Disturbance {
+    fn explains(self, observation: &Observation) -> bool {
+        let is_limit = observation.kind == CheckKind::Expectation;
+        observation.is_violated()
+            && match self {
+                Disturbance::None => false,
+                Disturbance::Limits => is_limit,
+                Disturbance::LimitsAndRecovery => is_limit || observation.is(Property::Recovers),
+            }
+    }
+}
+
+impl RunRecord {
+    /// Evaluates a run on real brokers. Nothing that they do not show passes.
+    pub fn real(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> Self {
+        let scenario = &cell.scenario;
+        let profile = &cell.spec.profile;
+        // Real brokers send no events to an observer, so no expectation about events is observed.
+        let observer = ExpectationObserver::default();
+        let ideal_results = scenario.evaluate(profile, &observer, &without_harm(&summary));
+        let fails_ideally = |expectation: &Expectation| {
+            ideal_results.iter().any(|ideal| {
+                ideal.index == expectation.index() && ideal.status == ExpectationStatus::Violated
+            })
+        };
+
+        // Read the summary like that of a simulation, in which an expected violation does not cut the run short.
+        let mut simulated = cell.clone();
+        simulated.policy.source = Source::Simulation;
+        let mut record = FinishedRun::new(&simulated, scenario.seed(), &observer, summary).record;
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
             if !is_observed(metric) {
                 *value = None;
@@ -135,42 +160,50 @@ impl RunRecord {
         record.producers.clear();
         record.formulas.clear();
 
-        let mut checks = std::mem::take(&mut record.checks);
-        checks.retain_mut(keep_observed);
-        let expectations = checks
-            .iter_mut()
-            .filter(|check| check.kind == CheckKind::Expectation);
-        // Both lists come from `Scenario::evaluate` under the same profile, so they have the same order.
-        for (check, ideal) in expectations.zip(ideal_verdicts) {
-            let expectation = &scenario.expectations()[ideal.index];
-            let violates = &scenario.file().expectations[ideal.index].violates;
-            let metrics = expectation.metrics();
-            let is_unobserved = metrics.is_empty()
-                || expectation.subject().is_some()
-                || expectation.is_conditional()
-                || !metrics.iter().all(|metric| is_observed(metric));
-            let ideal_fails_too =
-                check.status == Status::Violated && ideal.status == Status::Violated;
+        let observed = record.checks.iter().filter_map(|check| {
+            let Some(index) = check.id.expectation() else {
+                return observed_part(check);
+            };
+            let expectation = &scenario.expectations()[index];
+            let untested = |gap, reason: &str| {
+                of_expectation(scenario, expectation, Observed::NotTested(gap), reason)
+            };
 
-            if violates.as_ref().is_some_and(|name| name != "nothing") {
-                // An untested probe does not affect the outcome, even with `--strict`.
-                check.kind = CheckKind::Probe;
-                check.skip("no build has to violate a property");
-            } else if is_unobserved {
-                check.skip(NOT_OBSERVED);
-            } else if ideal_fails_too && !record.breaks_limit(expectation) {
+            let violates = &scenario.file().expectations[index].violates;
+            let demands_harm = check.is_violated()
+                && fails_ideally(expectation)
+                && !record.breaks_limit(expectation);
+            Some(if violates.as_ref().is_some_and(|name| name != "nothing") {
+                untested(Gap::Inapplicable, "no build has to violate a property")
+            } else if !is_observable(expectation) {
+                untested(Gap::Premise, NOT_OBSERVED)
+            } else if demands_harm {
                 let reason = "it requires a problem or an exact count, which no build has to show";
-                check.skip(format!("{reason}; {}", check.evidence));
+                untested(Gap::Premise, &format!("{reason}; {}", check.evidence))
+            } else {
+                Observation::clone(check)
+            })
+        });
+        let undisturbed = observed.map(|observation| {
+            if !disturbance.explains(&observation) {
+                return observation;
             }
-        }
+            Observation {
+                result: Observed::NotTested(Gap::Premise),
+                ..observation
+            }
+        });
+        let invariants = scenario.invariants_under(profile).into_iter();
+        let invariants = invariants.map(|invariant| {
+            Observation::not_tested(CheckId::Invariant(invariant.name), NOT_OBSERVED)
+        });
 
-        for invariant in scenario.invariants_under(&cell.spec.profile) {
-            checks.push(Check::not_tested(
-                CheckId::Invariant(invariant.name),
-                NOT_OBSERVED,
-            ));
+        let seen = undisturbed.chain(invariants);
+        let checks = seen.map(|observation| Check::new(observation, &cell.policy));
+        RunRecord {
+            checks: checks.collect(),
+            ..record
         }
-        RunRecord { checks, ..record }
     }
 
     /// Whether a metric is worse than the expectation's range. An exact count above 0 is no limit.
@@ -199,24 +232,35 @@ fn is_observed(metric: &Metric) -> bool {
     metric.on_real_brokers != OnRealBrokers::Unobserved
 }
 
-/// Reduces a built-in check to the part that was observed. Returns whether any part remains.
-fn keep_observed(check: &mut Check) -> bool {
-    // In a simulation, `unknown` rules out the known causes. Real brokers do not show most of those.
-    check.cause.take_if(|cause| *cause == Cause::Unknown);
-    match check.kind {
+/// Whether a real run has all values that the expectation needs.
+fn is_observable(expectation: &Expectation) -> bool {
+    let metrics = expectation.metrics();
+    !metrics.is_empty()
+        && expectation.subject().is_none()
+        && !expectation.is_conditional()
+        && metrics.into_iter().all(is_observed)
+}
+
+/// Returns the part of a built-in observation that real brokers show, if there is any.
+fn observed_part(whole: &Observation) -> Option<Observation> {
+    let evidence = match (whole.kind, &whole.id) {
         // A real run only waits for its clients, so the simulation must show whether that is enough.
-        CheckKind::Settling if check.status == Status::Held => return false,
-        CheckKind::Settling => check.evidence.insert_str(0, "in the simulation, "),
-        CheckKind::SelfCheck => return check.violation.is_some(),
-        CheckKind::Harm | CheckKind::UncoveredHarm => {
-            return matches!(check.id, CheckId::Harm(id) if is_observed(id.metric()));
+        (CheckKind::Settling, _) if whole.is_tested() => return None,
+        (CheckKind::Settling, _) => format!("in the simulation, {}", whole.evidence),
+        (CheckKind::SelfCheck, _) if whole.violation.is_none() => return None,
+        (_, CheckId::Harm(id)) if !is_observed(id.metric()) => return None,
+        (CheckKind::Harm, CheckId::Fact(_)) => return None,
+        (CheckKind::Guarantee, id) if whole.violation.is_none() && !is_checked(whole) => {
+            return Some(Observation::not_tested(id.clone(), NOT_OBSERVED));
         }
-        // This also fails a violation that the scenario expects.
-        CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
-        CheckKind::Guarantee if !is_checked(check) => check.skip(NOT_OBSERVED),
-        _ => {}
-    }
-    true
+        _ => whole.evidence.clone(),
+    };
+    Some(Observation {
+        // In a simulation, `unknown` rules out the known causes. Real brokers do not show most of those.
+        cause: whole.cause.filter(|&cause| cause != Cause::Unknown),
+        evidence,
+        ..whole.clone()
+    })
 }
 
 /// Returns a run that keeps more records than any real one, and in which nothing else happens.

@@ -7,19 +7,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::Profile;
-use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation, RULE_TRIAL};
+use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation, RULE_TRIAL, UnusedSetting};
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::Prominence;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
+use crate::execution::command_kind::CommandKind;
+use crate::execution::digest::{FailedRuns, RunDigest};
 use crate::execution::estimates::{Moments, Quantiles};
+use crate::execution::evaluate::of_expectation;
 use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::PartReader;
-use crate::verdicts::check::RunDigest;
 use crate::{
-    Check, CheckId, CheckKind, CheckTotal, Fact, MAIN_METRICS, Outcome, Parts, Plan,
-    ProfileComparison, RunError, RunRecord, Statistic, Status, Strictness,
+    Check, CheckId, CheckKind, CheckTotal, Fact, Gap, MAIN_METRICS, Observation, Observed, Outcome,
+    Parts, Plan, ProfileComparison, RunError, RunRecord, Statistic, Status,
 };
 
 /// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
@@ -52,6 +54,18 @@ pub struct PlanResults {
     pub not_simulated: BTreeSet<String>,
     /// `None` unless the scenarios were random.
     pub search: Option<FuzzFindings>,
+    /// Why runs are missing, if any are.
+    #[serde(skip)]
+    stop: Stop,
+}
+
+/// Why a command can lack some of its runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stop {
+    /// The user interrupted it.
+    Interrupt,
+    /// Something else ended it, which this clause describes.
+    Because(String),
 }
 
 /// All runs with the same profile and the same varied values.
@@ -90,6 +104,9 @@ pub struct CellResult {
     /// The first runs, which start the sample of an experiment. Only a failed cell keeps them.
     #[serde(skip)]
     pub(crate) first_runs: Vec<RunDigest>,
+    /// The runs that an experiment repeats for each failed check.
+    #[serde(skip)]
+    pub(crate) failed_runs: FailedRuns,
     /// The first runs that were cut short.
     #[serde(skip)]
     pub(crate) cut_short_runs: Vec<RunDigest>,
@@ -106,7 +123,7 @@ struct Severity {
 }
 
 impl Severity {
-    fn of(record: &RunRecord, outcome: Outcome, strictness: Strictness) -> Self {
+    fn of(record: &RunRecord, outcome: Outcome) -> Self {
         let checks = &record.checks;
         let main_values = MAIN_METRICS.iter().map(|row| {
             let is_its_harm = |check: &Check| check.is(CheckId::Harm(row.metric));
@@ -122,7 +139,7 @@ impl Severity {
             matches!(
                 check.kind,
                 CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
-            ) && !check.outcome(strictness).is_pass()
+            ) && !check.outcome.is_pass()
         });
         let outcome = if outcome.is_failure() || is_unfinished {
             outcome
@@ -130,9 +147,7 @@ impl Severity {
             Outcome::Passed
         };
 
-        let failed = checks
-            .iter()
-            .filter(|check| check.outcome(strictness).is_failure());
+        let failed = checks.iter().filter(|check| check.outcome.is_failure());
         Severity {
             outcome,
             failed_checks: failed.count(),
@@ -189,9 +204,8 @@ impl CellResult {
 
     /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
     fn add(&mut self, record: &RunRecord, plan: &Plan) {
-        let strictness = plan.strictness();
         let keeps_quantiles = plan.cells() == 1;
-        let outcome = record.outcome(strictness);
+        let outcome = record.outcome();
         self.cell = record.cell;
         self.runs += 1;
         self.lower_bounds.extend(&record.lower_bounds);
@@ -205,7 +219,7 @@ impl CellResult {
             }
         }
 
-        let severity = Some(Severity::of(record, outcome, strictness));
+        let severity = Some(Severity::of(record, outcome));
         if severity > self.worst_severity {
             self.worst_severity = severity;
             self.worst_seed = record.seed;
@@ -239,7 +253,8 @@ impl PlanResults {
         plan: &Plan,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = PlanResults::add_up(plan, plan.replay_command(), records)?;
+        let mut results =
+            PlanResults::add_up(plan, plan.replay_command(), Stop::Interrupt, records)?;
         plan.set_violation_commands(&mut results.checks);
 
         results.use_seeds_of_failures();
@@ -247,16 +262,14 @@ impl PlanResults {
         let mut checks = results.untested(results.unchecked(), no_run_uses);
         checks.extend(untested_profiles(plan));
         if let Some((profile, violation)) = results.model_violation() {
-            checks.push(Check {
+            checks.push(Observation {
                 name: format!(
                     "the run repeats a model's counterexample under {profile}: {violation}"
                 ),
-                ..Check::new(Fact::RepeatsCounterexample, Status::Allowed, "")
+                ..Observation::new(Fact::RepeatsCounterexample, Observed::Noted, "")
             });
         }
-        Ok(results
-            .finish(Some(plan.runs()), checks)
-            .with_advice_to_resume())
+        Ok(results.finish(Some(plan.runs()), checks))
     }
 
     /// Sets the worst seed of each failed cell to the seed that its most serious failure quotes.
@@ -277,9 +290,10 @@ impl PlanResults {
     pub(crate) fn add_up<E>(
         plan: &Plan,
         command: String,
+        stop: Stop,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = PlanResults::new(plan, command);
+        let mut results = PlanResults::new(plan, command, stop);
         let mut cell = CellResult::default();
         let mut totals = Vec::new();
 
@@ -294,11 +308,11 @@ impl PlanResults {
             results.not_validated.extend(record.not_validated);
             results.not_simulated.extend(record.not_simulated);
             for check in record.checks {
-                let mut total = CheckTotal::of_run(check, record.seed, plan.strictness());
-                if total.outcome == Outcome::Failed {
-                    total.failed_runs.push(digest.clone());
+                let has_failed = check.outcome == Outcome::Failed;
+                let total = CheckTotal::of_run(check, record.seed).add_seed_to(&mut totals);
+                if has_failed {
+                    cell.failed_runs.add(total, &digest);
                 }
-                total.add_seed_to(&mut totals);
             }
         }
 
@@ -306,7 +320,7 @@ impl PlanResults {
         Ok(results)
     }
 
-    pub(crate) fn new(plan: &Plan, command: String) -> Self {
+    pub(crate) fn new(plan: &Plan, command: String, stop: Stop) -> Self {
         PlanResults {
             plan: plan.clone(),
             command,
@@ -317,6 +331,7 @@ impl PlanResults {
             not_validated: BTreeSet::new(),
             not_simulated: BTreeSet::new(),
             search: None,
+            stop,
         }
     }
 
@@ -343,13 +358,12 @@ impl PlanResults {
 
         if cell.runs < plan.seeds.count {
             let evidence = format!("{} runs of this combination finished", cell.runs);
-            let check = Check::not_tested(Fact::MissingRuns, evidence);
-            totals.push(CheckTotal::new(check, plan.strictness()));
+            totals.push(CheckTotal::new(self.missing_runs(evidence), &plan.policy()));
         }
 
         // The check of a used part only served to outrank the seeds that missed it.
         totals.retain(|total| {
-            total.check.kind != CheckKind::Part || total.check.status != Status::Held
+            total.check.kind != CheckKind::Part || total.check.result != Observed::Held
         });
         cell.outcome = Outcome::of(&totals);
         if !cell.outcome.is_failure() {
@@ -393,9 +407,9 @@ impl PlanResults {
         &self,
         expectations: impl Iterator<Item = &'a Expectation>,
         reason: fn(&Expectation) -> String,
-    ) -> Vec<Check> {
+    ) -> Vec<Observation> {
         let checks: Vec<_> = expectations
-            .map(|expectation| self.skipped(expectation, reason(expectation)))
+            .map(|expectation| self.skipped(expectation, Gap::Premise, reason(expectation)))
             .collect();
         if checks.is_empty() || !self.plan.scenario.is_demonstration() {
             return checks;
@@ -408,44 +422,45 @@ impl PlanResults {
         };
         let evidence =
             format!("this command changes the built-in scenario, and so drops {dropped}");
-        vec![Check::not_tested(Fact::DroppedExpectations, evidence)]
+        let result = Observed::NotTested(Gap::ScenarioChanged);
+        vec![Observation::new(
+            Fact::DroppedExpectations,
+            result,
+            evidence,
+        )]
     }
 
-    /// Returns the check of an expectation that was not tested.
-    pub(crate) fn skipped(&self, expectation: &Expectation, reason: String) -> Check {
-        Check::of_expectation(&self.plan.scenario, expectation, Status::NotTested, reason)
+    /// Observes that an expectation was not tested.
+    pub(crate) fn skipped(
+        &self,
+        expectation: &Expectation,
+        gap: Gap,
+        reason: String,
+    ) -> Observation {
+        of_expectation(
+            &self.plan.scenario,
+            expectation,
+            Observed::NotTested(gap),
+            reason,
+        )
     }
 
     /// Adds the checks of the whole command. `planned` is the number of runs, if it was known in advance.
-    pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Check>) -> Self {
+    pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Observation>) -> Self {
         let plan = &self.plan;
-        let (fact, status) = if self.is_complete() {
-            (Fact::AllRunsFinished, Status::Held)
-        } else {
-            (Fact::MissingRuns, Status::NotTested)
-        };
         let planned = planned.map_or(String::new(), |runs| format!(" of {runs}"));
         let evidence = format!("{}{planned} runs finished", self.runs_finished);
-        let mut checks = vec![Check::new(fact, status, evidence)];
-        checks.extend(untested);
-
-        let gate = plan.gate.with_scenario(&plan.scenario);
-        for unused in plan.scenario.unused_settings(&plan.axes) {
-            let mut check = Check {
-                name: unused.label(),
-                advice: unused.advice(),
-                place: unused.place,
-                ..Check::not_tested(
-                    CheckId::Setting(unused.name.clone()),
-                    unused.reason.to_string(),
-                )
-            };
-            if let Some(difference) = unused.difference {
-                check.kind = CheckKind::Difference;
-                check.name = difference.statement;
+        let mut seen = vec![if self.is_complete() {
+            Observation::new(Fact::AllRunsFinished, Observed::Held, evidence)
+        } else {
+            Observation {
+                advice: self.advice_to_resume().to_owned(),
+                ..self.missing_runs(evidence)
             }
-            gate.apply(&mut check);
+        }];
+        seen.extend(untested);
 
+        for unused in plan.scenario.unused_settings(&plan.axes) {
             let is_varied = plan
                 .axes
                 .iter()
@@ -457,23 +472,36 @@ impl PlanResults {
                     cell.outcome = cell.outcome.max(Outcome::Skipped);
                 }
             }
-            checks.push(check);
+            seen.push(unused_setting(unused));
         }
 
-        self.checks.extend(
-            checks
-                .into_iter()
-                .map(|check| CheckTotal::new(check, plan.strictness())),
-        );
+        let policy = plan.policy();
+        let judged = |observation| CheckTotal::new(observation, &policy);
+        self.checks.extend(seen.into_iter().map(judged));
         self
     }
 
-    /// Reports `reason`, a clause, in place of an interruption.
-    pub fn explain_missing_runs(&mut self, reason: &str) {
-        for CheckTotal { check, .. } in &mut self.checks {
-            if check.is(Fact::MissingRuns) {
-                check.name = reason.to_owned();
-            }
+    /// Observes that runs are missing.
+    fn missing_runs(&self, evidence: String) -> Observation {
+        let interrupted = Observation::not_tested(Fact::MissingRuns, evidence);
+        match &self.stop {
+            Stop::Interrupt => interrupted,
+            Stop::Because(reason) => Observation {
+                name: reason.clone(),
+                ..interrupted
+            },
+        }
+    }
+
+    /// Says how to get the missing runs; empty if the command would start again.
+    fn advice_to_resume(&self) -> &'static str {
+        // Real runs are not saved, and neither are the unfinished classic sequences of a search.
+        let has_nothing_saved = self.plan.kind == CommandKind::Reproduce
+            || (self.search.is_some() && self.runs_finished == 0);
+        if has_nothing_saved {
+            ""
+        } else {
+            "the same command again. It continues with the missing runs, unless it has --no-files"
         }
     }
 
@@ -500,18 +528,6 @@ impl PlanResults {
     /// Whether every run of the plan has finished.
     pub fn is_complete(&self) -> bool {
         self.runs_finished == self.plan.runs() as u64
-    }
-
-    /// Adds the advice to repeat an interrupted command. Only simulated runs are saved for that.
-    pub(crate) fn with_advice_to_resume(mut self) -> Self {
-        for total in &mut self.checks {
-            if total.check.is(Fact::MissingRuns) && total.cell.is_none() {
-                total.check.advice =
-                    "the same command again. It continues with the missing runs, unless it has --no-files"
-                        .to_owned();
-            }
-        }
-        self
     }
 
     /// Returns the worst outcome of all checks, which decides the exit code.
@@ -592,8 +608,23 @@ impl PlanResults {
     }
 }
 
+/// Observes that a setting of the user has no effect, or differs from the one in force.
+fn unused_setting(unused: UnusedSetting) -> Observation {
+    let (kind, name) = match &unused.difference {
+        Some(difference) => (CheckKind::Difference, difference.statement.clone()),
+        None => (CheckKind::Setting, unused.label()),
+    };
+    Observation {
+        kind,
+        name,
+        advice: unused.advice(),
+        place: unused.place,
+        ..Observation::not_tested(CheckId::Setting(unused.name), unused.reason.to_string())
+    }
+}
+
 /// Returns a check for each profile that the command has added, and to which none of the scenario's expectations applies.
-fn untested_profiles(plan: &Plan) -> Vec<Check> {
+fn untested_profiles(plan: &Plan) -> Vec<Observation> {
     let scenario = &plan.scenario;
     let expectations = scenario.expectations();
     if expectations.is_empty() {
@@ -616,7 +647,8 @@ fn untested_profiles(plan: &Plan) -> Vec<Check> {
         }
 
         let id = CheckId::Profile(profile.name().to_owned());
-        let mut check = Check::not_tested(id, "none of the scenario's expectations applies to it");
+        let mut check =
+            Observation::not_tested(id, "none of the scenario's expectations applies to it");
         if profile.custom_rule().is_some() {
             check.advice = format!(
                 "isrlab sweep {RULE_TRIAL} --rule FILE --strict, which has expectations for any rule"

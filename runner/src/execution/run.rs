@@ -16,9 +16,9 @@ use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
 use super::{evaluate, settling, unused, unvalidated};
-use crate::verdicts::check::RunDigest;
-use crate::verdicts::harm::PRICED;
-use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Statistic, Status, Strictness};
+use crate::execution::digest::{RunDigest, lacks_test};
+use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Statistic};
+use isrlab_verdicts::harm::PRICED;
 
 /// A run that reached its end.
 pub struct FinishedRun {
@@ -36,17 +36,19 @@ impl FinishedRun {
         expectations: &ExpectationObserver,
         summary: RunSummary,
     ) -> Self {
-        let mut checks = evaluate::checks(cell, expectations, &summary);
-        checks.extend(unused::checks(cell, &summary));
-
-        // The order matters: each later step reads the statuses and policies that the gate has set.
-        checks.iter_mut().for_each(|check| cell.gate.apply(check));
-        if !cell.is_fuzzed {
-            checks.iter_mut().for_each(evaluate::excuse_known_risk);
+        let policy = &cell.policy;
+        let judged = |observation| Check::new(observation, policy);
+        let mut seen = evaluate::observations(cell, expectations, &summary);
+        seen.extend(unused::observations(cell, &summary));
+        // In a search, one run that tests a required property is enough.
+        if !cell.is_fuzzed() {
+            seen.extend(policy.gate.untested(seen.iter()));
         }
-        checks.extend(cell.gate.untested(checks.iter()));
-        let (long_enough, longer_duration_s) = settling::check(cell, &summary, &checks);
-        checks.push(long_enough);
+        let mut checks: Vec<_> = seen.into_iter().map(judged).collect();
+
+        // The effects of an accepted violation do not cut a run short, so this needs the other checks.
+        let (long_enough, longer_duration_s) = settling::observe(cell, &summary, &checks);
+        checks.push(judged(long_enough));
 
         // A bug that has blocked a partition is a suspect for its stall.
         let stalls = summary.history.violations.iter();
@@ -94,7 +96,7 @@ pub struct ProducerRecord {
 impl ProducerRecord {
     /// Returns a record for each producer of a run; none for a fuzzed run.
     fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
-        if cell.is_fuzzed {
+        if cell.is_fuzzed() {
             return Vec::new();
         }
 
@@ -133,7 +135,7 @@ pub struct FormulaRecord {
 impl FormulaRecord {
     /// Returns a record for each formula of a run; none for a fuzzed run.
     fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
-        if cell.is_fuzzed {
+        if cell.is_fuzzed() {
             return Vec::new();
         }
 
@@ -218,9 +220,9 @@ impl RunRecord {
 
     /// Returns the results that an experiment needs.
     pub(crate) fn digest(&self) -> RunDigest {
-        let violated = self.checks.iter().filter(|check| check.has_violation());
+        let violated = self.checks.iter().filter(|check| check.is_violated());
         let causes = violated.clone().filter_map(|check| check.cause?.defect());
-        let untested = self.checks.iter().filter(|check| check.lacks_test());
+        let untested = self.checks.iter().filter(|check| lacks_test(check));
         let values = self.checks.iter().filter_map(|check| {
             let measurement = check.measurement.as_ref()?;
             Some((check.id.expectation()?, measurement.base_value()))
@@ -244,30 +246,27 @@ impl RunRecord {
     /// Whether the run was cut short, although the scenario does not mean to end that way.
     pub(crate) fn is_cut_short(&self) -> bool {
         let mut checks = self.checks.iter();
-        checks.any(|check| check.is(Fact::LongEnough) && check.status == Status::NotTested)
+        checks.any(|check| check.is(Fact::LongEnough) && !check.is_tested())
     }
 
     /// Returns the worst outcome of its checks, and at least `Passed`.
-    pub fn outcome(&self, strictness: Strictness) -> Outcome {
-        self.checks
-            .iter()
-            .map(|check| check.outcome(strictness))
-            .fold(Outcome::Passed, Ord::max)
+    pub fn outcome(&self) -> Outcome {
+        Outcome::of(&self.checks)
     }
 
     /// Returns the checks that this run could not test, although another seed may.
     pub fn lacking_checks(&self) -> impl Iterator<Item = &CheckId> {
-        let lacking = self.checks.iter().filter(|check| check.lacks.is_some());
+        let lacking = self
+            .checks
+            .iter()
+            .filter(|check| check.was_missed_by_seed());
         lacking.map(|check| &check.id)
     }
 
     /// Like [`Self::outcome`], but of the [lacking checks](Self::lacking_checks) only those in `untested` count.
-    pub fn outcome_among_seeds(&self, strictness: Strictness, untested: &[CheckId]) -> Outcome {
-        self.checks
-            .iter()
-            .filter(|check| check.lacks.is_none() || untested.contains(&check.id))
-            .map(|check| check.outcome(strictness))
-            .fold(Outcome::Passed, Ord::max)
+    pub fn outcome_among_seeds(&self, untested: &[CheckId]) -> Outcome {
+        let counts = |check: &&Check| !check.was_missed_by_seed() || untested.contains(&check.id);
+        Outcome::of(self.checks.iter().filter(counts))
     }
 }
 

@@ -10,12 +10,16 @@ use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::Recovery;
 use isrlab_sim::summary::{CutShort, ReadAt, RunSummary};
 
-use crate::{Cell, Check, CheckId, Fact, Status};
+use crate::{Cell, Check, CheckId, Fact, Observation, Observed};
 
-/// Returns the check that the run was long enough. If it was not, also returns a duration in seconds that may be.
+/// Observes whether the run was long enough. If it was not, also returns a duration in seconds that may be.
 ///
-/// `checks` are the other checks of the run, after `--allow` and `--require` are applied.
-pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> (Check, Option<u64>) {
+/// `checks` are the other checks of the run.
+pub(crate) fn observe(
+    cell: &Cell,
+    summary: &RunSummary,
+    checks: &[Check],
+) -> (Observation, Option<u64>) {
     let rising_metric = cell.scenario.rising_metric(&cell.spec.profile, summary);
     let rising = rising_metric.map(|id| CutShort::Rising(id.metric().name));
     let reason = summary
@@ -25,27 +29,30 @@ pub(crate) fn check(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> (Che
         .find(|reason| !is_excused(reason, cell, summary, checks));
 
     let Some(reason) = reason else {
-        return (Check::new(Fact::LongEnough, Status::Held, ""), None);
+        return (Observation::held(Fact::LongEnough), None);
     };
 
     let mut text = describe(reason, cell);
     if cell.scenario.file().open_ended == Some(true) {
         let evidence = format!("{text}, which open.ended allows");
-        return (Check::new(Fact::LongEnough, Status::Held, evidence), None);
+        return (
+            Observation::new(Fact::LongEnough, Observed::Held, evidence),
+            None,
+        );
     }
 
     let has_ended = reason.at().is_some();
     if let Some(id) = missing_broker(reason, summary).filter(|_| !has_ended) {
         text += &format!("; broker {id} never returns");
     }
-    let check = Check {
+    let observation = Observation {
         advice: "open.ended = true in the scenario if it should end this way".to_owned(),
-        ..Check::not_tested(Fact::LongEnough, text)
+        ..Observation::not_tested(Fact::LongEnough, text)
     };
 
     let can_help = rising.is_some() || can_longer_run_help(cell, summary);
     let longer_duration_s = suggested_end(cell, summary).as_millis().div_ceil(1_000);
-    (check, can_help.then_some(longer_duration_s))
+    (observation, can_help.then_some(longer_duration_s))
 }
 
 /// Returns the id of a broker that never returns, and that has a replica of the reason's partition.
@@ -127,7 +134,7 @@ fn is_excused(reason: &CutShort, cell: &Cell, summary: &RunSummary, checks: &[Ch
     let is_allowed = |id: CheckId, cause| {
         checks
             .iter()
-            .filter(|check| check.status == Status::Allowed)
+            .filter(|check| check.is_accepted_violation())
             .any(|check| check.id == id && check.cause == cause)
     };
 

@@ -13,7 +13,7 @@ use isrlab_sim::spec::{BrokerRef, FaultEffect, Partitioner, ProducerSpec, Target
 use isrlab_sim::summary::{FaultExposure, RunSummary};
 use itertools::Itertools;
 
-use crate::{Cell, Check, CheckId, Lack, Status};
+use crate::{Cell, CheckId, Gap, Observation, Observed};
 
 /// Why a part is unused, and what would make the run use it.
 struct Unused {
@@ -31,8 +31,8 @@ impl Unused {
     }
 }
 
-/// Returns the check of each part to which a rule applies.
-pub(crate) fn checks(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+/// Observes each part to which a rule applies.
+pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
     let mut checks = producer_tables(cell, summary);
 
     // A real run has no exposure, like a run without faults. An expected violation shows that the scenario took place.
@@ -42,7 +42,7 @@ pub(crate) fn checks(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     checks.extend(topics(cell, summary));
 
     // Random faults often miss.
-    if cell.is_fuzzed {
+    if cell.is_fuzzed() {
         return checks;
     }
     checks.extend(faults(cell, summary));
@@ -60,11 +60,11 @@ pub(crate) fn checks(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     let applying = expectations.filter(|expectation| expectation.applies_to(&cell.spec.profile));
     for expectation in applying {
         // A subject without any record already has an entry under the same name.
-        let is_new = |new: &Check| {
+        let is_new = |new: &Observation| {
             let mut same = checks
                 .iter()
                 .filter(|old| old.id == new.id && old.place.is_empty());
-            same.all(|old| old.status == Status::Held)
+            same.all(|old| old.result == Observed::Held)
         };
         let check = subject(cell, summary, expectation, &used).filter(is_new);
         checks.extend(check);
@@ -73,9 +73,9 @@ pub(crate) fn checks(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
 }
 
 /// Returns the check of a part, which holds unless the part is `unused`.
-fn check(part: ScenarioPart, unused: Option<Unused>) -> Check {
+fn check(part: ScenarioPart, unused: Option<Unused>) -> Observation {
     let Some(Unused { reason, remedy }) = unused else {
-        return Check::new(CheckId::Part(part), Status::Held, "");
+        return Observation::held(CheckId::Part(part));
     };
 
     let allow = format!("allow = [\"{}\"] in the scenario", part.allowed_name());
@@ -84,15 +84,18 @@ fn check(part: ScenarioPart, unused: Option<Unused>) -> Check {
     } else {
         format!("{remedy}, or {allow}")
     };
-    Check {
-        lacks: Some(Lack::Records),
+    Observation {
         advice,
-        ..Check::not_tested(CheckId::Part(part), reason)
+        ..Observation::new(
+            CheckId::Part(part),
+            Observed::NotTested(Gap::Records),
+            reason,
+        )
     }
 }
 
 /// A `[[producer]]` table is unused if it offered no record. All are unused if no record was acknowledged.
-fn producer_tables(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+fn producer_tables(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
     // The producers of mirrors belong to no table.
     let count = cell.spec.application_producers().len();
     let mut producers = summary.history.producers.iter().take(count);
@@ -124,7 +127,7 @@ fn producer_tables(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
 }
 
 /// A topic is unused if it has no records.
-fn topics(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+fn topics(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
     let mut has_offers = summary.exposure.has_offers.as_slice();
     let mut checks = Vec::new();
     for topic in &cell.spec.topics {
@@ -143,7 +146,7 @@ fn topics(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
 }
 
 /// A fault is unused if no record met it, and it destroyed or copied none.
-fn faults(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+fn faults(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
     let mut checks = Vec::new();
     for (index, fault) in cell.spec.faults.iter().enumerate() {
         // A fault that never happened has another check.
@@ -191,7 +194,11 @@ fn why_unneeded(effect: &FaultEffect) -> String {
 }
 
 /// The producers together are unused if none of their records met a fault, on its way to a log or to a reader.
-fn all_producers(cell: &Cell, summary: &RunSummary, used: &[&FaultExposure]) -> Option<Check> {
+fn all_producers(
+    cell: &Cell,
+    summary: &RunSummary,
+    used: &[&FaultExposure],
+) -> Option<Observation> {
     let count = cell.spec.application_producers().len();
     let producers = &summary.history.producers[..count];
     // Producers without any record have their own entries.
@@ -206,7 +213,7 @@ fn all_producers(cell: &Cell, summary: &RunSummary, used: &[&FaultExposure]) -> 
 }
 
 /// The readers together are unused if no record met a fault on its way to one of them.
-fn all_readers(cell: &Cell, used: &[&FaultExposure]) -> Option<Check> {
+fn all_readers(cell: &Cell, used: &[&FaultExposure]) -> Option<Observation> {
     cell.spec.reader_names().next()?;
     let unused = (!used.iter().any(|fault| fault.met_reader)).then(|| {
         Unused::because(
@@ -223,7 +230,7 @@ fn subject(
     summary: &RunSummary,
     expectation: &Expectation,
     used: &[&FaultExposure],
-) -> Option<Check> {
+) -> Option<Observation> {
     let (part, subject) = expectation.named_part()?;
     let is_met = |fault: &FaultExposure| match subject {
         Subject::Producers(indexes) => {
@@ -255,7 +262,7 @@ fn subject(
         None
     };
 
-    Some(Check {
+    Some(Observation {
         place: cell.scenario.location_of(expectation),
         ..check(part.clone(), unused)
     })

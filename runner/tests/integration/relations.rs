@@ -368,7 +368,7 @@ fn one_sentence_for_all_expectations_changes_no_verdict() {
                 results
                     .checks
                     .into_iter()
-                    .map(|total| (total.check.id, (total.outcome, total.runs)))
+                    .map(|total| (total.check.id.clone(), (total.outcome, total.runs)))
                     .collect::<Vec<_>>()
             });
             prop_assert_eq!(&before, &after);

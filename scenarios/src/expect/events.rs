@@ -8,7 +8,7 @@ use isrlab_sim::event::{Change, IsrChangeKind, PartitionIndex};
 use isrlab_sim::summary::metric::Premise;
 use itertools::Itertools;
 
-use super::{Status, failure};
+use super::{ExpectationStatus, failure};
 use crate::file::PartitionChange::{Election, IsrExpand, IsrShrink};
 use crate::file::{Duration, ExpectedEvents, PartitionChange};
 
@@ -96,14 +96,14 @@ impl EventCheck {
     }
 
     /// Returns the status, and the observed changes as evidence.
-    pub(super) fn evaluate(&self) -> (Status, String) {
+    pub(super) fn evaluate(&self) -> (ExpectationStatus, String) {
         let got = self
             .series
             .iter()
             .map(ChangeSeries::describe_observed)
             .join("; ");
         if self.series.iter().all(|series| series.fits(self.within)) {
-            return (Status::Held, got);
+            return (ExpectationStatus::Held, got);
         }
 
         let mut wanted = self

@@ -23,7 +23,7 @@ use itertools::Itertools;
 
 use super::margin::{Margin, margins};
 use super::measurement::{Measurement, measurement};
-use super::{ParsedCondition, Status, failure, never_happened};
+use super::{ExpectationStatus, ParsedCondition, failure, never_happened};
 
 /// Expressions hold times and rates as whole millionths of their metric's unit, which is ms or 1/s.
 const SCALE: f64 = 1e6;
@@ -199,7 +199,7 @@ impl ParsedCondition<RunQuantity> {
     }
 
     /// Returns the status of the condition in a run, and the evidence for it.
-    pub(super) fn evaluate(&self, summary: &RunSummary) -> (Status, String) {
+    pub(super) fn evaluate(&self, summary: &RunSummary) -> (ExpectationStatus, String) {
         let metrics = self.metrics();
         let values = metrics
             .iter()
@@ -212,11 +212,11 @@ impl ParsedCondition<RunQuantity> {
             failure(&values, clause)
         } else if self.is_too_fine(summary) {
             (
-                Status::NotTested,
+                ExpectationStatus::NotTested,
                 format!("{values}, but {}", Outages::BELOW_THRESHOLD),
             )
         } else if self.is_proven(summary) {
-            (Status::Held, values)
+            (ExpectationStatus::Held, values)
         } else if truth(&self.expression, summary, range) == Interval::TRUE {
             // The measured values meet the condition, but prove nothing. The evidence says why.
             match metrics
@@ -225,12 +225,12 @@ impl ParsedCondition<RunQuantity> {
             {
                 Some(premise) => never_happened(premise),
                 None => (
-                    Status::NotTested,
+                    ExpectationStatus::NotTested,
                     format!("{values}, but {}", Outages::MISSED),
                 ),
             }
         } else {
-            (Status::NotTested, values)
+            (ExpectationStatus::NotTested, values)
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Evaluates the `[[expect]]` tables of a scenario against a run.
 //!
 //! During the run, an [`ExpectationObserver`] collects events and samples. Afterwards each [`Expectation`]
-//! compares them, or the run's summary, with its table. The result is an [`ExpectationResult`]: a [`Status`] and its
+//! compares them, or the run's summary, with its table. The result is an [`ExpectationResult`]: a [`ExpectationStatus`] and its
 //! *evidence*, which is a phrase such as `got isr_shrinks = 2, expected isr_shrinks == 0`.
 //!
 //! A *premise* is something that must happen for a check to test anything. Each type of check has its own,
@@ -40,7 +40,6 @@ pub use measurement::{Measurement, Side};
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
 pub(crate) use sample::{SampleCheck, SampleQuantity, SampleScope};
-use serde::{Deserialize, Serialize};
 
 use crate::source::SourceSpan;
 use crate::{COUNTEREXAMPLE_MARK, ScenarioPart, Subject};
@@ -134,17 +133,14 @@ impl<Q> ParsedCondition<Q> {
     }
 }
 
-/// The result of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Status {
-    /// The check's premise never held, or the run or search did not get far enough.
+/// Whether a run met an expectation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpectationStatus {
+    /// The check's premise never held, or the run did not get far enough.
     NotTested,
     /// The check had something to test, and passed.
     Held,
-    /// The check is violated, and that was expected or allowed.
-    Allowed,
-    /// The check is violated, and nothing excuses that.
+    /// The check failed.
     Violated,
 }
 
@@ -153,8 +149,8 @@ pub enum Status {
 pub struct ExpectationResult {
     /// The index of the expectation among the `[[expect]]` tables, from 0.
     pub index: usize,
-    /// The result, which is never [`Status::Allowed`].
-    pub status: Status,
+    /// Whether the run met it.
+    pub status: ExpectationStatus,
     /// The observed values with their units, or the reason why it was not tested.
     pub evidence: String,
     /// The distances from the expectation's limits, the smallest first; empty if it was not tested.
@@ -166,13 +162,19 @@ pub struct ExpectationResult {
 }
 
 /// Returns the status and the evidence of a check that failed.
-fn failure(got: &str, wanted: &str) -> (Status, String) {
-    (Status::Violated, format!("got {got}, expected {wanted}"))
+fn failure(got: &str, wanted: &str) -> (ExpectationStatus, String) {
+    (
+        ExpectationStatus::Violated,
+        format!("got {got}, expected {wanted}"),
+    )
 }
 
 /// Returns the status and the evidence of a check whose premise did not hold.
-fn never_happened(premise: &str) -> (Status, String) {
-    (Status::NotTested, format!("this never happened: {premise}"))
+fn never_happened(premise: &str) -> (ExpectationStatus, String) {
+    (
+        ExpectationStatus::NotTested,
+        format!("this never happened: {premise}"),
+    )
 }
 
 impl Expectation {
@@ -384,12 +386,14 @@ impl Expectation {
 
         // An unmet premise voids a pass. A failure stands unless `given` excuses it.
         let (status, evidence) = match self.unmet_premise(summary) {
-            Some(premise) if is_excused || status == Status::Held => never_happened(premise),
+            Some(premise) if is_excused || status == ExpectationStatus::Held => {
+                never_happened(premise)
+            }
             _ => (status, evidence),
         };
 
         let (margins, measurement) = match status {
-            Status::Held | Status::Violated => self.values(summary, observer),
+            ExpectationStatus::Held | ExpectationStatus::Violated => self.values(summary, observer),
             _ => (Vec::new(), None),
         };
         ExpectationResult {
@@ -402,7 +406,7 @@ impl Expectation {
             margins,
             measurement,
             failed_metrics: match status {
-                Status::Violated => self.failed_metrics(summary),
+                ExpectationStatus::Violated => self.failed_metrics(summary),
                 _ => Vec::new(),
             },
         }
@@ -470,7 +474,11 @@ impl Expectation {
     }
 
     /// Returns the status and the evidence of the check, before [`Self::unmet_premise`] is considered.
-    fn compare(&self, summary: &RunSummary, observer: &ExpectationObserver) -> (Status, String) {
+    fn compare(
+        &self,
+        summary: &RunSummary,
+        observer: &ExpectationObserver,
+    ) -> (ExpectationStatus, String) {
         match &self.check {
             ExpectationTest::Metrics { condition, subset } => {
                 let selected = subset.as_ref().map(|subset| summary.select(subset));
@@ -480,7 +488,10 @@ impl Expectation {
             | ExpectationTest::ViolatesAt { at, .. }
                 if *at > observer.end_of_load =>
             {
-                (Status::NotTested, format!("the run ended before {at}"))
+                (
+                    ExpectationStatus::NotTested,
+                    format!("the run ended before {at}"),
+                )
             }
             ExpectationTest::Sample(SampleCheck { at, condition, .. }) => {
                 match observer.samples.get(&self.index) {
@@ -492,7 +503,10 @@ impl Expectation {
             ExpectationTest::Events(_) | ExpectationTest::Invalid => {
                 match observer.events.get(&self.index) {
                     Some(check) => check.evaluate(),
-                    None => (Status::Violated, "the run was not observed".to_owned()),
+                    None => (
+                        ExpectationStatus::Violated,
+                        "the run was not observed".to_owned(),
+                    ),
                 }
             }
             &ExpectationTest::Violates(property, cause) => {
@@ -513,7 +527,7 @@ impl Expectation {
         property: Property,
         cause: Option<Cause>,
         summary: &RunSummary,
-    ) -> (Status, String) {
+    ) -> (ExpectationStatus, String) {
         // Prefer a violation with the expected cause. Any other one serves as evidence of the failure.
         let best = summary
             .history
@@ -527,7 +541,7 @@ impl Expectation {
         };
 
         if best.is_some_and(|found| self.expects(found)) {
-            (Status::Held, got)
+            (ExpectationStatus::Held, got)
         } else {
             failure(&got, &violated(property.name(), cause))
         }
@@ -535,11 +549,14 @@ impl Expectation {
 }
 
 /// Checks that the run violated the user's invariant `name`.
-fn compare_invariant(name: &str, summary: &RunSummary) -> (Status, String) {
+fn compare_invariant(name: &str, summary: &RunSummary) -> (ExpectationStatus, String) {
     let wanted = violated(name, None);
     let result = summary.invariants.iter().find(|result| result.name == name);
     match result.and_then(|result| result.violation.as_ref()) {
-        Some(violation) => (Status::Held, format!("{wanted} at {}", violation.at)),
+        Some(violation) => (
+            ExpectationStatus::Held,
+            format!("{wanted} at {}", violation.at),
+        ),
         None => failure(NO_VIOLATION, &wanted),
     }
 }
@@ -550,7 +567,7 @@ fn compare_violation_at(
     partition: PartitionIndex,
     at: SimTime,
     summary: &RunSummary,
-) -> (Status, String) {
+) -> (ExpectationStatus, String) {
     let describe = |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
     let Some(history) = summary.properties.get(partition.index()) else {
         return failure("no sample", &describe(&[name]));
@@ -561,7 +578,7 @@ fn compare_violation_at(
         names => names,
     };
     if names.contains(&name) {
-        (Status::Held, describe(names))
+        (ExpectationStatus::Held, describe(names))
     } else {
         failure(&describe(names), &describe(&[name]))
     }

@@ -16,7 +16,7 @@ use itertools::Itertools;
 use self::SampleQuantity::*;
 use super::margin::{Margin, margins};
 use super::measurement::{Measurement, measurement};
-use super::{ParsedCondition, Status, failure};
+use super::{ExpectationStatus, ParsedCondition, failure};
 
 isrlab_protocol::quantities! {
     /// A name in `holds` with `at`.
@@ -156,7 +156,7 @@ pub(crate) struct SampleCheck {
 /// The result of a [`SampleCheck`], which becomes part of a [`super::ExpectationResult`].
 #[derive(Clone, Debug)]
 pub(super) struct SampleResult {
-    pub status: Status,
+    pub status: ExpectationStatus,
     pub evidence: String,
     pub margins: Vec<Margin>,
     pub measurement: Option<Measurement>,
@@ -198,7 +198,7 @@ impl SampleCheck {
         let (status, evidence) = if has_failed {
             failure(&values, &format!("{text} at {}", self.at))
         } else {
-            (Status::Held, values)
+            (ExpectationStatus::Held, values)
         };
         Some(SampleResult {
             status,

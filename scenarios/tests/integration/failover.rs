@@ -1,7 +1,7 @@
 //! Broker failures: their settings and faults, and expectations about leaders.
 
 use isrlab_protocol::controller::ControllerRules;
-use isrlab_scenarios::Status::{Held, Violated};
+use isrlab_scenarios::ExpectationStatus::{Held, Violated};
 use isrlab_scenarios::{ExpectationResult, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{

@@ -1,8 +1,8 @@
 //! Mirrors and share groups in scenarios: the effect of defects, and error messages.
 
 use isrlab_protocol::TimeMs;
+use isrlab_scenarios::ExpectationStatus::{Held, Violated};
 use isrlab_scenarios::Scenario;
-use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, Event, NoObserver, Observer};
 use isrlab_sim::summary::RunSummary;

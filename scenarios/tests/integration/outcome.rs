@@ -2,7 +2,7 @@
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::Status::Held;
+use isrlab_scenarios::ExpectationStatus::Held;
 use isrlab_scenarios::{ExpectationObserver, ExpectationResult, Scenario};
 use isrlab_sim::event::{NoObserver, Observer};
 use isrlab_sim::spec::ClusterSpec;

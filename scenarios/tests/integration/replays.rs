@@ -1,8 +1,8 @@
 //! The keys that replay an exact sequence: recorded fetches, inline arrivals, earlier leader terms,
 //! and the state at a time.
 
+use isrlab_scenarios::ExpectationStatus::Held;
 use isrlab_scenarios::Scenario;
-use isrlab_scenarios::Status::Held;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::spec::{Arrivals, PartitionStart};
 

@@ -1,9 +1,9 @@
 //! How expectations are evaluated.
 
+use ExpectationStatus::{Held, NotTested, Violated};
 use IsrChangeKind::{Expand, Shrink};
-use Status::{Held, NotTested, Violated};
 use isrlab_protocol::TimeMs;
-use isrlab_scenarios::{ExpectationObserver, ExpectationResult, Scenario, Status};
+use isrlab_scenarios::{ExpectationObserver, ExpectationResult, ExpectationStatus, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
@@ -79,7 +79,7 @@ fn holds(condition: &str, summary: &RunSummary) -> ExpectationResult {
 }
 
 #[track_caller]
-fn assert_statuses(summary: &RunSummary, cases: &[(&str, Status)]) {
+fn assert_statuses(summary: &RunSummary, cases: &[(&str, ExpectationStatus)]) {
     for (condition, status) in cases {
         let verdict = holds(condition, summary);
         assert_eq!(verdict.status, *status, "{condition}: {verdict:?}");

@@ -133,7 +133,9 @@ impl Finding {
         let is_expected = request.expects(name, &self.compare());
         self.verdict == Verdict::Violated
             && request.kind_of(name, self.counter.info.kind) == PropertyKind::Guarantee
-            && !(is_expected || request.allows(name) || self.excuse(request).is_some())
+            && !(is_expected
+                || request.gate.allows_in_model(name)
+                || self.excuse(request).is_some())
     }
 
     pub(super) fn name_and_statement(&self) -> (&str, &str) {

@@ -7,7 +7,9 @@
 use std::cmp::Reverse;
 
 use isrlab_protocol::properties::Property;
-use isrlab_runner::{Check, CheckId, CheckKind, CheckTotal, Fact, Outcome, PlanResults, Status};
+use isrlab_runner::{
+    Check, CheckId, CheckKind, CheckTotal, Excuse, Fact, Observed, Outcome, PlanResults, Status,
+};
 use isrlab_sim::event::Cause;
 use itertools::{Itertools, chain};
 
@@ -50,8 +52,7 @@ impl<'a> Group<'a> {
     /// Whether the scenario demonstrates this violation. One that an option allows was not expected.
     pub(super) fn is_expected(&self) -> bool {
         let check = self.check();
-        let is_violation = check.kind.is_property() || check.is(Fact::RepeatsCounterexample);
-        is_violation && check.status == Status::Allowed && check.policy.is_none()
+        check.excuse == Some(Excuse::Expected) || check.is(Fact::RepeatsCounterexample)
     }
 }
 
@@ -305,7 +306,7 @@ pub(super) fn caveats(results: &PlanResults) -> Vec<String> {
 /// Describes the guarantees that were false under a profile that does not promise them in that situation.
 fn unpromised(results: &PlanResults) -> Vec<String> {
     let false_groups = groups(results, |total| {
-        total.check.was_false
+        total.check.result == Observed::NotPromised
             && total.check.kind == CheckKind::Guarantee
             && total.outcome == Outcome::NotApplicable
     });

@@ -1,7 +1,8 @@
 //! Words the entry of a check that did not pass: what happened, and the labelled lines below that.
 
 use isrlab_runner::{
-    Check, CheckId, CheckKind, CheckTotal, MAIN_METRICS, Outcome, PlanResults, Policy, Status,
+    Check, CheckId, CheckKind, CheckTotal, Excuse, MAIN_METRICS, Observed, Outcome, PlanResults,
+    Status,
 };
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
@@ -141,17 +142,18 @@ fn detailed_excuse(results: &PlanResults, total: &CheckTotal) -> String {
 /// Says why a violation does not fail the command; empty if it does, or if the check is no violation.
 fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
     let check = &total.check;
-    match (check.status, check.policy) {
-        _ if total.outcome != Outcome::Tolerated => "",
-        (_, Some(Policy::Allowed)) if results.plan.gate.names(check) => {
+    match check.excuse {
+        None => "",
+        Some(Excuse::AllowedByName) if results.plan.gate.allows(check) => {
             ", which is allowed by --allow"
         }
-        (_, Some(Policy::Allowed)) => ", which is allowed by the scenario's key allow",
-        (_, Some(Policy::KnownRisk)) => ", which is a known risk of that version",
-        (Status::Violated, _) if check.lost_every_copy() => ", which replication cannot prevent",
-        (Status::Violated, _) => ", which the settings allow",
-        _ if check.kind.is_property() => ", as the scenario expects",
-        _ => "",
+        Some(Excuse::AllowedByName) => ", which is allowed by the scenario's key allow",
+        Some(Excuse::KnownRisk) => ", which is a known risk of that version",
+        Some(Excuse::AllowedBySettings) if check.lost_every_copy() => {
+            ", which replication cannot prevent"
+        }
+        Some(Excuse::AllowedBySettings) => ", which the settings allow",
+        Some(Excuse::Expected) => ", as the scenario expects",
     }
 }
 
@@ -162,21 +164,22 @@ fn describe(results: &PlanResults, group: &Group<'_>, cells: &str, excuse: &str)
     let name = &check.name;
     let place = human::in_brackets("", [&check.place].into_iter());
 
-    match (&check.id, check.kind, check.status) {
+    match (&check.id, check.kind, check.result) {
         (CheckId::Harm(metric), ..) => warning(results, group, *metric, cells),
-        (CheckId::Property(property), _, Status::Allowed | Status::Violated) => {
+        (CheckId::Property(property), _, Observed::Violated(_)) => {
             let clause = joined(cells.trim_start(), ", ", property.violation());
             format!("{clause}{excuse} ({name})")
         }
-        (_, CheckKind::Expectation, Status::Violated) if cells.is_empty() => {
+        (_, CheckKind::Expectation, Observed::Violated(_))
+            if cells.is_empty() && check.excuse.is_none() =>
+        {
             format!("{name}{place}")
         }
-        (_, CheckKind::Expectation, Status::Violated) => format!("{name}{place}: failed{cells}"),
-        (_, CheckKind::Expectation, Status::Allowed) => {
+        (_, CheckKind::Expectation, Observed::Violated(_)) => {
             format!("{name}{place}: failed{cells}{excuse}")
         }
         (_, CheckKind::Expectation, _) => format!("{name}{place}: not tested{cells}"),
-        (_, CheckKind::Invariant, Status::Allowed | Status::Violated) => {
+        (_, CheckKind::Invariant, Observed::Violated(_)) => {
             format!("the invariant {name} was violated{cells}{excuse}{place}")
         }
         (_, CheckKind::Settling, _) => {
@@ -240,7 +243,7 @@ pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
 /// Returns a sentence that lists the unused parts that `allow` accepts; `None` without any.
 pub(super) fn allowed_parts(results: &PlanResults) -> Option<String> {
     let totals = results.of_kind(CheckKind::Part);
-    let allowed = totals.filter(|total| total.check.status == Status::Allowed);
+    let allowed = totals.filter(|total| total.check.excuse.is_some());
     let names = listed(allowed.map(|total| &total.check.name).unique());
     (!names.is_empty()).then(|| format!("The check for unused parts is turned off for {names}."))
 }

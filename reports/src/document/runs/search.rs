@@ -11,8 +11,8 @@ use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, PlanResults, Policy, RunDifference,
-    Status, quoted,
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Gap, Observed, Outcome, PlanResults,
+    RunDifference, Status, quoted,
 };
 use isrlab_scenarios::{ALLOW_ALL, CheckNames};
 use isrlab_sim::event::Cause;
@@ -356,7 +356,7 @@ fn entry(
         entry.add(Label::Try, text);
     } else if let Some(bug) = check.cause.filter(|cause| cause.is_known_bug())
         && is_failure
-        && !check.is_required()
+        && !results.plan.gate.demands(check)
     {
         let option = format!("--allow {}", quoted(bug.name()));
         entry.add(
@@ -425,7 +425,7 @@ fn replay_command(results: &PlanResults, example: &Example, path: &Path) -> Stri
     let Finding { kind, property, .. } = &example.finding;
     let option = if gate.requires(property) || example.finding.is_risk() {
         format!(" --require {}", quoted(property))
-    } else if *kind == CheckKind::AllowedLoss && plan.strict {
+    } else if *kind == CheckKind::AllowedLoss && plan.strictness().is_test() {
         " --strict".to_owned()
     } else {
         String::new()
@@ -485,7 +485,8 @@ fn caveats(results: &PlanResults, findings: &[Problem<'_>]) -> Vec<String> {
     }
 
     let totals = results.checks.iter();
-    let replaced = totals.filter(|total| total.check.policy == Some(Policy::Replaced));
+    let replaced =
+        totals.filter(|total| total.check.result == Observed::NotTested(Gap::Inapplicable));
     let replaced = replaced.map(|total| format!("\"{}\"", total.check.name));
     let replaced = replaced.unique().collect_vec();
     if !results.plan.scenario.file().faults.is_empty() {
@@ -552,7 +553,7 @@ fn coverage(results: &PlanResults) -> Vec<Block> {
     if is_safe(results) {
         let limits = results.plan.scenario.file().fuzz.as_ref();
         let is_random = limits.is_some_and(|limits| limits.random_cluster == Some(true));
-        let floor = if results.plan.strict && !is_random {
+        let floor = if results.plan.strictness().is_test() && !is_random {
             " (at least 2)"
         } else {
             ""

@@ -7,9 +7,9 @@ use itertools::Itertools;
 
 use super::repetitions::{Experiment, LeftOut};
 use super::settings::{UsersChanges, median};
-use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{BestAttempt, Explanation};
+use crate::execution::digest::RunDigest;
 use crate::{Check, CheckId};
+use isrlab_verdicts::{BestAttempt, Explanation};
 
 /// The number of seeds on each side of the comparison. If a change has no effect, its six values are all better than
 /// six others with a probability of 1 in 924.

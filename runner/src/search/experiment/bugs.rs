@@ -7,10 +7,11 @@ use isrlab_protocol::profile::{Defect, Fix};
 use isrlab_sim::{Retest, needed_fixes};
 use itertools::Itertools;
 
+use super::can_be_unnamed_bug;
 use super::repetitions::{Experiment, LeftOut};
 use crate::Check;
-use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Explanation, RunDifference};
+use crate::execution::digest::RunDigest;
+use isrlab_verdicts::{Explanation, RunDifference};
 
 impl Experiment<'_, '_> {
     /// Fixes the [suspected bugs](Self::suspects), repeats the `runs` in which `check` failed, and adds the result
@@ -21,7 +22,7 @@ impl Experiment<'_, '_> {
         runs: &[RunDigest],
         explanation: &mut Explanation,
     ) -> Result<(), LeftOut> {
-        if !check.can_be_unnamed_bug() {
+        if !can_be_unnamed_bug(check) {
             return Ok(());
         }
 

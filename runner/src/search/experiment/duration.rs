@@ -4,22 +4,24 @@
 use itertools::Itertools;
 
 use super::repetitions::Budget;
-use crate::{Cell, Fact, PlanResults, Status};
+use crate::{Explanation, Fact, PlanResults};
 
 /// The most runs that a command can have and still get a suggested duration. Testing a duration repeats every run.
 const TESTED_RUNS_MAX: usize = 100;
 
 impl PlanResults {
-    /// Adds `--duration` to the advice for runs that were cut short, if a duration is found that is enough for all
+    /// Adds a duration to the checks of runs that were cut short, if a duration is found that is enough for all
     /// runs.
     pub(super) fn suggest_duration(&mut self, budget: &mut Budget<'_>) {
         let Some(seconds) = self.working_duration_s(budget) else {
             return;
         };
         for total in &mut self.checks {
-            let check = &mut total.check;
-            if check.is(Fact::LongEnough) && check.status == Status::NotTested {
-                check.advice = format!("--duration {seconds}s (or {})", check.advice);
+            if total.check.is(Fact::LongEnough) && !total.check.is_tested() {
+                total.check.explanation = Some(Box::new(Explanation {
+                    enough_duration_s: Some(seconds),
+                    ..Explanation::default()
+                }));
             }
         }
     }
@@ -47,8 +49,7 @@ impl PlanResults {
         for number in 0..plan.cells() {
             let cell = plan.prepare(number).ok()?;
             let scenario = cell.scenario.with_overrides(&option).ok()?;
-            let mut longer = Cell::new(number, scenario, plan.profile(number)).ok()?;
-            longer.gate = cell.gate;
+            let longer = plan.cell_with(number, scenario).ok()?;
             let seeds = (0..plan.seeds.count).map(|index| plan.seeds.first + index);
             runs.extend(seeds.map(|seed| (longer.clone(), seed)));
         }

@@ -18,16 +18,18 @@ mod settings;
 use std::collections::BTreeMap;
 
 use isrlab_scenarios::Reversal;
+use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
 use self::repetitions::{Budget, Experiment, LeftOut};
 use self::settings::UsersChanges;
+use crate::execution::digest::RunDigest;
 use crate::execution::fuzz_results::Example;
-use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::Explanation;
 use crate::{
-    Cell, Check, CheckTotal, Control, Finding, Outcome, Plan, PlanResults, RunError, run_unobserved,
+    Check, CheckKind, CheckTotal, Control, Finding, Outcome, Plan, PlanResults, RunError,
+    run_unobserved,
 };
+use isrlab_verdicts::Explanation;
 
 impl Experiment<'_, '_> {
     /// Explains a failed `check` by undoing the user's `changes` and by fixing Kafka bugs. `runs` has one or two runs
@@ -45,10 +47,10 @@ impl Experiment<'_, '_> {
 
         // If no cause was found, run more seeds to report how often the check fails. `isrlab fuzz` skips this, because
         // it already counts its failed runs.
-        let lacks_cause = check.can_be_unnamed_bug()
+        let lacks_cause = can_be_unnamed_bug(check)
             && check.allowing_settings.is_none()
             && explanation.advice().next().is_none();
-        if lacks_cause && !self.original.is_fuzzed {
+        if lacks_cause && !self.original.is_fuzzed() {
             // Ignore an exhausted budget: the seeds that did run are still worth reporting.
             let _ = self.sample(changes, &check.id);
             let sample = self.summarise(changes, check);
@@ -63,9 +65,18 @@ impl Experiment<'_, '_> {
     }
 }
 
-/// Whether the check in `total` makes the command fail, and no known bug explains the failure yet.
-fn needs_explanation(total: &CheckTotal) -> bool {
-    total.outcome == Outcome::Failed && total.check.can_depend_on_changes()
+/// Whether a setting, a rule or a bug may explain a failed check, because no known bug does so far.
+fn can_depend_on_changes(check: &Check) -> bool {
+    let is_about_cluster = check.kind.is_property() || check.kind == CheckKind::Expectation;
+    let has_culprit = check
+        .cause
+        .is_some_and(|cause| cause.defect().is_some() || cause == Cause::OwnFormula);
+    check.outcome == Outcome::Failed && is_about_cluster && !has_culprit
+}
+
+/// Like [`can_depend_on_changes`], and the events name no fault or setting as its cause either.
+fn can_be_unnamed_bug(check: &Check) -> bool {
+    can_depend_on_changes(check) && check.cause.is_none_or(|cause| cause == Cause::Unknown)
 }
 
 impl PlanResults {
@@ -91,7 +102,10 @@ impl PlanResults {
 
     fn explain_cells(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
         let plan = &self.plan;
-        let failed = self.checks.iter().filter(|total| needs_explanation(total));
+        let failed = self
+            .checks
+            .iter()
+            .filter(|total| can_depend_on_changes(&total.check));
         let mut seen = Vec::new();
         let mut quoted_cells = Vec::new();
         for total in failed.clone() {
@@ -105,7 +119,7 @@ impl PlanResults {
 
         let mut failed_by_cell: BTreeMap<usize, Vec<&mut CheckTotal>> = BTreeMap::new();
         for total in &mut self.checks {
-            if let Some(cell) = total.cell.filter(|_| needs_explanation(total)) {
+            if let Some(cell) = total.cell.filter(|_| can_depend_on_changes(&total.check)) {
                 failed_by_cell.entry(cell).or_default().push(total);
             }
         }
@@ -116,19 +130,18 @@ impl PlanResults {
         // A report shows only one cell for each failed check. Explain those cells first, before the budget runs out.
         for (number, totals) in quoted_first {
             // Skip the cell if the budget allows no repetition, because even preparing the changed scenarios is slow.
-            let mut runs = totals.iter().flat_map(|total| &total.failed_runs);
+            let result = self.cells.iter().find(|result| result.cell == number);
+            let result = result.expect("a failed cell has a result");
+            let failed_runs = |check: &Check| result.failed_runs.of(check);
+            let mut runs = totals.iter().flat_map(|total| failed_runs(&total.check));
             if runs.all(|run| budget.room_for(run.events) == 0) {
                 for total in totals {
-                    total.check.explanation = Some(Box::new(Explanation::left_out()));
+                    total.check.explanation = Some(Box::new(left_out()));
                 }
                 continue;
             }
 
-            let result = self.cells.iter().find(|result| result.cell == number);
-            let first_runs = result
-                .expect("a failed cell has a result")
-                .first_runs
-                .clone();
+            let first_runs = result.first_runs.clone();
             let cell = plan.prepare(number)?;
             let base = cell.scenario.clone();
             let reverse = |reversal: &Reversal| Some(reversal.scenario.clone());
@@ -138,7 +151,7 @@ impl PlanResults {
                 experiment.users_changes(&base, plan.profile(number), reverse, first_runs);
             for total in totals {
                 let mut explanation =
-                    experiment.explain(&mut changes, &total.check, &total.failed_runs);
+                    experiment.explain(&mut changes, &total.check, failed_runs(&total.check));
                 // Drop the sample if the command itself ran more seeds, because its own failure count is more precise.
                 explanation
                     .sample
@@ -155,7 +168,7 @@ impl PlanResults {
         for example in examples.dedup_by(|first, next| first.finding == next.finding) {
             let total = self.checks.iter_mut().find(|total| {
                 total.profile == example.profile
-                    && needs_explanation(total)
+                    && can_depend_on_changes(&total.check)
                     && Finding::of(&total.check).as_ref() == Some(&example.finding)
             });
             if let Some(total) = total
@@ -168,13 +181,11 @@ impl PlanResults {
     }
 }
 
-impl Explanation {
-    /// Returns an empty explanation, which says that the budget or an interrupt prevented all repetitions.
-    fn left_out() -> Self {
-        Explanation {
-            has_left_out: true,
-            ..Explanation::default()
-        }
+/// Returns an empty explanation, which says that the budget or an interrupt prevented all repetitions.
+fn left_out() -> Explanation {
+    Explanation {
+        has_left_out: true,
+        ..Explanation::default()
     }
 }
 
@@ -187,14 +198,13 @@ fn explain_example(
     budget: &mut Budget<'_>,
 ) -> Option<Explanation> {
     if budget.control.is_stopped() {
-        return Some(Explanation::left_out());
+        return Some(left_out());
     }
 
     let profile = plan.profile(number);
     let scenario = example.scenario(plan).ok()?;
-    let mut cell = Cell::new(number, scenario, profile).ok()?;
-    cell.is_fuzzed = true;
-    cell.gate = plan.gate.with_scenario(&plan.scenario);
+    let mut cell = plan.cell_with(number, scenario).ok()?;
+    cell.policy = plan.policy();
     cell.end_load_at(example.duration_ns);
 
     // Run the example again, because the fuzzer does not keep the results of single runs.

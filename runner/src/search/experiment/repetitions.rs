@@ -12,11 +12,11 @@ use isrlab_sim::summary::MetricId;
 use isrlab_sim::{Retest, WORK_PER_CHECK, retest_and_lengthen};
 use itertools::Itertools;
 
+use crate::execution::digest::{RunDigest, lacks_test};
 use crate::execution::panic::catch_panic;
-use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Increase, Price, Remedy, RunDifference};
-use crate::verdicts::harm::PRICED;
 use crate::{Cell, Check, CheckId, Control, Fact, RunRecord, Status, parallel, run_unobserved};
+use isrlab_verdicts::harm::PRICED;
+use isrlab_verdicts::{Increase, Price, Remedy, RunDifference};
 
 /// The maximum number of runs that one command repeats.
 pub(super) const REPETITIONS_MAX: usize = 200;
@@ -221,7 +221,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let long_enough = Fact::LongEnough.into();
         let is_cut_short = status_of(&long_enough) == Some(Status::NotTested);
         let is_newly_cut_short =
-            is_cut_short && !run.untested.contains(&long_enough) && !self.original.is_fuzzed;
+            is_cut_short && !run.untested.contains(&long_enough) && !self.original.is_fuzzed();
         // A longer run can test `recovers` even if the cluster has already settled, because that check needs a minimum
         // time without faults.
         let can_time_help = *id == Property::Recovers.into() || is_cut_short;
@@ -275,7 +275,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
     /// Counts the repetitions of a variant so far that have violated the check `id`.
     pub(super) fn violations(&self, variant: usize, id: &CheckId) -> u64 {
         let failed = self.checks.iter().filter(|(repetition, checks)| {
-            let is_violated = |check: &Check| check.id == *id && check.has_violation();
+            let is_violated = |check: &Check| check.id == *id && check.is_violated();
             repetition.variant == variant && checks.iter().any(is_violated)
         });
         failed.count() as u64
@@ -353,9 +353,9 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let name = &check.name;
         // In a fuzzed scenario, an untested check is normal: a random fault can have no effect, and a run can end
         // before the cluster has settled.
-        let has_lost_test = check.lacks_test()
+        let has_lost_test = lacks_test(check)
             && !original.untested.contains(&check.id)
-            && !self.original.is_fuzzed;
+            && !self.original.is_fuzzed();
 
         match check.id {
             _ if original.violates(&check.id) => None,

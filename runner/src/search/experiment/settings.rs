@@ -9,9 +9,9 @@ use isrlab_sim::Retest;
 use itertools::Itertools;
 
 use super::repetitions::{Experiment, LeftOut, REPETITIONS_MAX, Variant};
-use crate::verdicts::check::RunDigest;
-use crate::verdicts::explanation::{Explanation, Remedy, RunDifference, SeedSample, Spread};
+use crate::execution::digest::RunDigest;
 use crate::{Check, CheckId, Measurement};
+use isrlab_verdicts::{Explanation, Remedy, RunDifference, SeedSample, Spread};
 
 /// The number of seeds that must fail without a change, before [`Experiment::test_against_chance`] can rule out chance.
 const FAILURES_NEEDED: usize = 6;

@@ -24,9 +24,9 @@ use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
 use crate::execution::panic::{Panic, catch_panic};
 use crate::{
-    Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Fact, Finding,
-    Finished, FinishedRun, Outcome, PartSizes, Parts, Plan, PlanProgress, Policy, RunError,
-    Sampling, Status, Strictness, parallel,
+    Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Excuse, Fact, Finding,
+    Finished, FinishedRun, Gap, Observation, Observed, Outcome, PartSizes, Parts, Plan,
+    PlanProgress, Policy, RunError, Sampling, parallel,
 };
 
 /// The number of seeds in a batch. The [`Corpus`] is updated only between batches.
@@ -43,7 +43,7 @@ const UNKNOWN_CAUSE_EXAMPLES_MAX: u64 = 3;
 
 /// Returns the generator of random scenarios for `cell`. `isrlab fuzz` has one cell for each profile (Kafka version).
 pub(super) fn generator(plan: &Plan, cell: usize) -> Generator {
-    Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strict)
+    Generator::new(&plan.scenario, plan.profile(cell)).strict(plan.strictness().is_test())
 }
 
 /// Checks that valid random scenarios can be generated with the user's settings, under the profile of `cell`.
@@ -248,6 +248,7 @@ impl Attempt {
     /// An error or a panic is recorded in `checks`. Returns `None` after an interrupt.
     fn new(
         generator: &Generator,
+        policy: &Policy,
         draw: impl Fn() -> Result<Cell, LoadError>,
         simulate: impl Fn(&Cell) -> Result<Option<Attempt>, RunError>,
         index: u64,
@@ -264,7 +265,6 @@ impl Attempt {
             let mut shorter = None;
             loop {
                 attempt.scenario = Some(cell.scenario.clone());
-                cell.is_fuzzed = true;
                 if has_random_cluster || has_steady_load(&cell.spec) {
                     shorten(&mut cell, index);
                 }
@@ -274,7 +274,10 @@ impl Attempt {
 
                 // Do not extend a failed run, because the longer run could hide the violation. A loss that the settings
                 // allow does not count as a failure here: it is an expected effect of the faults.
-                let fails = |check: &Check| check.outcome(Strictness::Lenient).is_failure();
+                let fails = |check: &Check| {
+                    check.outcome.is_failure()
+                        && (check.kind != CheckKind::AllowedLoss || cell.policy.gate.demands(check))
+                };
                 if has_random_cluster || latest.checks.iter().any(fails) {
                     return Ok(Some(latest));
                 }
@@ -288,7 +291,10 @@ impl Attempt {
                 };
                 // A drawn scenario has exactly one profile.
                 let profile = longer.profiles()[0].clone();
-                cell = Cell::new(cell.number, longer, &profile)?;
+                cell = Cell {
+                    policy: cell.policy,
+                    ..Cell::new(cell.number, longer, &profile)?
+                };
                 shorter = latest.run;
             }
         });
@@ -302,16 +308,14 @@ impl Attempt {
                     ..latest
                 }
             }
-            Ok(Err(reason)) => attempt
-                .checks
-                .push(Check::not_tested(Fact::ScenarioRefused, reason.to_string())),
+            Ok(Err(reason)) => {
+                let refused = Observation::not_tested(Fact::ScenarioRefused, reason.to_string());
+                attempt.checks.push(Check::new(refused, policy));
+            }
             Err(Panic { location, message }) => {
                 let evidence = format!("{message} (at {location})");
-                attempt.checks.push(Check::new(
-                    CheckId::Panic(location),
-                    Status::Violated,
-                    evidence,
-                ));
+                let panic = Observation::violated(CheckId::Panic(location), evidence);
+                attempt.checks.push(Check::new(panic, policy));
             }
         }
         Some(attempt)
@@ -345,11 +349,11 @@ impl Attempt {
             }
 
             // Here a check of the kind `Probe` says whether a kind of fault had any effect; see `for_search`.
-            let is_needed = check.outcome(Strictness::Strict) == Outcome::Incomplete
+            let is_needed = matches!(check.outcome, Outcome::Skipped | Outcome::Incomplete)
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
                 || check.is(Property::CommittedIsKept);
-            (check.status == Status::NotTested && is_needed)
+            (!check.is_tested() && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
         });
         untested.or(self.exposure.gap(faults, partitions).map(String::from))
@@ -450,6 +454,7 @@ impl Campaign {
     ) -> Result<(), RunError> {
         let (number, first_seed) = plan.run(runs.start);
         let generator = generator(plan, number);
+        let policy = plan.policy();
         self.update_corpus(&generator, first_seed)
             .map_err(|error| RunError::refused(describe(&error)))?;
 
@@ -471,14 +476,14 @@ impl Campaign {
             let index = (self.runs + offset) as u64;
             let draw = || {
                 let scenario = generator.scenario(first_seed + index, &self.corpus)?;
-                Cell::new(number, scenario, plan.profile(number))
+                plan.cell_with(number, scenario)
             };
             let simulate = |cell: &Cell| simulate(self, plan, cell, &|| !control.is_stopped());
-            Ok(Attempt::new(&generator, draw, simulate, index))
+            Ok(Attempt::new(&generator, &policy, draw, simulate, index))
         })?;
 
         for mut run in attempts {
-            let fails = |check: &Check| check.outcome(plan.strictness()).is_failure();
+            let fails = |check: &Check| check.outcome.is_failure();
             if run.checks.iter().any(fails) {
                 self.runs_failed += 1;
             }
@@ -517,6 +522,7 @@ impl Campaign {
 
         let has_time = || !control.is_stopped() && end.is_none_or(|end| Instant::now() < end);
         let generator = generator(plan, cell);
+        let policy = plan.policy();
         let sequences = generator
             .classics(plan.seeds.first, &has_time)
             .map_err(|error| RunError::refused(describe(&error)))?;
@@ -541,11 +547,11 @@ impl Campaign {
             if !keep_going() {
                 return Ok(None);
             }
-            let draw = || Cell::new(cell, scenarios[index].clone(), plan.profile(cell));
+            let draw = || plan.cell_with(cell, scenarios[index].clone());
             let simulate = |cell: &Cell| self.simulate(plan, cell, &keep_going);
             // All classic sequences run with the first seed.
             let seed_index = 0;
-            let attempt = Attempt::new(&generator, draw, simulate, seed_index);
+            let attempt = Attempt::new(&generator, &policy, draw, simulate, seed_index);
             if attempt.is_some() {
                 finished.fetch_add(1, Ordering::Relaxed);
             }
@@ -572,7 +578,7 @@ impl Campaign {
             let finished = sequence.scenarios.len().min(remaining_runs.len());
             let runs: Vec<_> = remaining_runs.drain(..finished).collect();
             let checks = runs.iter().flat_map(|run| &run.checks);
-            let findings = checks.filter_map(Finding::shown_by);
+            let findings = checks.filter_map(|check| Finding::shown_by(check));
             let findings: Vec<_> = findings.sorted().dedup().collect();
 
             let gap = sequence
@@ -594,8 +600,8 @@ impl Campaign {
                 None
             };
             if let Some(reason) = too_short.or(inconclusive) {
-                let check = Check::not_tested(Fact::ClassicUntested, reason.as_str());
-                CheckTotal::new(check, plan.strictness()).add_to(&mut self.checks);
+                let gap = Observation::not_tested(Fact::ClassicUntested, reason.as_str());
+                CheckTotal::new(gap, &plan.policy()).add_to(&mut self.checks);
             }
 
             // Show only the most basic reason why the sequence proves little. In order: the user's scenario rules the
@@ -648,7 +654,7 @@ impl Campaign {
 
         self.events += run.events;
         for check in run.checks {
-            CheckTotal::of_run(check, seed, plan.strictness()).add_to(&mut self.checks);
+            CheckTotal::of_run(check, seed).add_to(&mut self.checks);
         }
     }
 
@@ -691,7 +697,6 @@ impl Campaign {
             &mut Tee::new(&mut coverage, &mut exposure),
             &mut |_| keep_going(),
         )?;
-        let gate = plan.gate.with_scenario(&plan.scenario);
         let Some(mut run) = run else {
             return Ok(None);
         };
@@ -699,15 +704,14 @@ impl Campaign {
         // Two faults of the same kind can give equal checks. Drop the duplicates, so that the run is counted once.
         let mut checks = Vec::new();
         for check in run.record.checks.drain(..) {
-            let Some(mut check) = for_search(check, plan, cell) else {
+            let Some(check) = for_search(check, plan, cell) else {
                 continue;
             };
-            gate.apply(&mut check);
             if !checks.contains(&check) {
                 checks.push(check);
             }
         }
-        skip_expectations_after_allowed_violation(&mut checks);
+        let checks = without_voided_expectations(checks, &cell.policy);
 
         Ok(Some(Attempt {
             checks,
@@ -725,26 +729,35 @@ impl Campaign {
 /// [`Campaign::simulate`], or its replacement in a test.
 type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
 
-/// Marks the expectations of a run as not tested, if the run violated a guarantee or an invariant that the user has
+/// Returns the checks of a run. Its expectations are not tested if it violated a guarantee or an invariant that the user has
 /// excused with `--allow` or `allow`.
 ///
 /// Such a violation can break any expectation, and the user has accepted it. A loss that only Kafka's settings allow
 /// does not skip the expectations, because expectations exist to find such losses.
-fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
+fn without_voided_expectations(checks: Vec<Check>, policy: &Policy) -> Vec<Check> {
     let has_allowed_violation = checks.iter().any(|check| {
-        check.policy == Some(Policy::Allowed)
+        check.excuse == Some(Excuse::AllowedByName)
             && matches!(check.kind, CheckKind::Guarantee | CheckKind::Invariant)
     });
     let is_expectation = |check: &Check| check.id.expectation().is_some();
     if !has_allowed_violation || !checks.iter().any(is_expectation) {
-        return;
+        return checks;
     }
 
-    for check in checks.iter_mut().filter(|check| is_expectation(check)) {
-        check.skip("the run has a violation that you allow");
-        check.policy = None;
-    }
-    checks.push(Check::new(Fact::RunsWithAllowedViolation, Status::Held, ""));
+    let voided = checks.into_iter().map(|check| {
+        if !is_expectation(&check) {
+            return check;
+        }
+        let reason = "the run has a violation that you allow";
+        let untested = Observation {
+            name: check.name.clone(),
+            place: check.place.clone(),
+            ..Observation::new(check.id.clone(), Observed::NotTested(Gap::Premise), reason)
+        };
+        Check::new(untested, policy)
+    });
+    let counter = Check::new(Observation::held(Fact::RunsWithAllowedViolation), policy);
+    voided.chain([counter]).collect()
 }
 
 /// Converts a check of a random scenario into a check that can be added up across the whole search. Returns `None` if
@@ -753,39 +766,43 @@ fn skip_expectations_after_allowed_violation(checks: &mut Vec<Check>) {
 /// Random faults are expected to do harm, so checks that only report harm are dropped. A single random fault may have
 /// no effect, so the check that a fault took effect is counted for each kind of fault instead.
 fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
-    match &check.id {
-        _ if check.kind.is_harm() || check.kind == CheckKind::Start => None,
+    let observation = match &check.id {
+        _ if check.kind.is_harm() || check.kind == CheckKind::Start => return None,
         // Only count the runs that ended before the cluster had settled. The property `recovers` decides whether such a
         // run fails.
-        CheckId::Fact(Fact::LongEnough) => (check.status != Status::Held)
-            .then(|| Check::new(Fact::RunsCutShort, Status::Held, check.evidence)),
+        CheckId::Fact(Fact::LongEnough) if check.is_tested() => return None,
+        CheckId::Fact(Fact::LongEnough) => {
+            Observation::new(Fact::RunsCutShort, Observed::Held, &check.evidence)
+        }
         CheckId::Fault(name) => {
             let faults = &drawn.scenario.file().faults;
             let fault = faults.iter().find(|fault| fault.name == *name)?;
-            Some(Check::new(
-                CheckId::FaultKind(fault.kind),
-                check.status,
-                check.evidence,
-            ))
+            let id = CheckId::FaultKind(fault.kind);
+            if check.is_tested() {
+                Observation::held(id)
+            } else {
+                Observation::not_tested(id, &check.evidence)
+            }
         }
         // Report an unused part only if the user defined it, and not if the fuzzer added it.
         CheckId::Part(part) => {
             let is_users = plan.scenario.file().parts().any(|own| own == *part);
-            is_users.then_some(check)
+            return is_users.then_some(check);
         }
         CheckId::Expectation(index) => {
             // The random scenario keeps only some of the user's expectations, so its indexes differ. Report the
             // expectation's index and location in the user's file.
             let written =
                 kept_expectations(&plan.scenario, plan.profile(drawn.number)).nth(*index)?;
-            Some(Check {
+            Observation {
                 id: CheckId::Expectation(written.index()),
                 place: plan.scenario.location_of(written),
-                ..check
-            })
+                ..Observation::clone(&check)
+            }
         }
-        _ => Some(check),
-    }
+        _ => return Some(check),
+    };
+    Some(Check::new(observation, &drawn.policy))
 }
 
 #[cfg(test)]
@@ -793,8 +810,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::folder::CommandKind;
     use crate::search::fuzz::{Fuzzer, Shrinking};
-    use crate::{PlanResults, Seeds};
+    use crate::{PlanResults, Seeds, Stop};
 
     const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
 topic = [{ name = 't', replicas = [1, 2, 3] }]
@@ -806,6 +824,7 @@ fuzz.kinds = ['crash', 'pause']";
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
             strict: true,
+            kind: CommandKind::Fuzz,
             ..Plan::replay(Scenario::parse(TEXT, "t").unwrap(), "t")
         };
         let control = Control::default();
@@ -818,7 +837,9 @@ fuzz.kinds = ['crash', 'pause']";
             .advance(&plan, &(0..5), control, deadline, simulate)
             .unwrap();
         let fuzzer = Fuzzer::new(plan, None, Shrinking::On);
-        fuzzer.add_up([Ok((0, campaign))].into_iter()).unwrap()
+        fuzzer
+            .add_up([Ok((0, campaign))].into_iter(), Stop::Interrupt)
+            .unwrap()
     }
 
     fn has(results: &PlanResults, fact: Fact) -> bool {

@@ -21,8 +21,8 @@ use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::{Part, SAVE_INTERVAL};
 use crate::execution::plan::RUNS_MAX;
 use crate::{
-    CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Parts, Plan,
-    PlanResults, Policy, RunError, Status, options,
+    CellResult, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Gap, Observation,
+    Observed, Parts, Plan, PlanResults, RunError, Stop, options,
 };
 
 /// The reason why no random run has a check of an expectation.
@@ -187,11 +187,9 @@ impl Fuzzer {
                     && !open.iter().all(|part| part.finished.has_classics)
                 {
                     save_all(parts, &open)?;
-                    let mut results = self.results(parts)?;
-                    results.explain_missing_runs(
-                        "the budget ended during the classic faults; use a longer --budget",
-                    );
-                    return Ok(results);
+                    let reason =
+                        "the budget ended during the classic faults; use a longer --budget";
+                    return self.results_after(Stop::Because(reason.to_owned()), parts);
                 }
             }
 
@@ -264,16 +262,27 @@ impl Fuzzer {
     /// # Errors
     /// If a part cannot be read.
     pub fn results(&self, parts: &Parts<'_, Campaign>) -> Result<PlanResults, RunError> {
-        self.add_up((0..parts.count()).map(|number| {
+        self.results_after(Stop::Interrupt, parts)
+    }
+
+    /// Like [`Self::results`]. `stop` says why runs are missing.
+    fn results_after(
+        &self,
+        stop: Stop,
+        parts: &Parts<'_, Campaign>,
+    ) -> Result<PlanResults, RunError> {
+        let campaigns = (0..parts.count()).map(|number| {
             let (cell, _) = parts.plan.run(parts.runs(number).start);
             Ok((cell, parts.load(number)?.finished))
-        }))
+        });
+        self.add_up(campaigns, stop)
     }
 
     /// Adds up `campaigns`, which are in order, each with the number of its cell.
     pub(super) fn add_up(
         &self,
         campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
+        stop: Stop,
     ) -> Result<PlanResults, RunError> {
         let plan = &self.plan;
         let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
@@ -301,7 +310,7 @@ impl Fuzzer {
             }
         }
 
-        let mut results = PlanResults::new(plan, self.command());
+        let mut results = PlanResults::new(plan, self.command(), stop);
         for (mut cell, mut totals) in cells {
             // Unlike `max_by_key`, this returns the first of equal totals.
             let worst = totals
@@ -311,8 +320,8 @@ impl Fuzzer {
                 .and_then(|total| total.seed)
                 .unwrap_or(plan.seeds.first);
             if cell.runs > 0 {
-                for check in gaps(plan, cell.cell, &totals) {
-                    CheckTotal::new(check, plan.strictness()).add_to(&mut totals);
+                for gap in gaps(plan, cell.cell, &totals) {
+                    CheckTotal::new(gap, &plan.policy()).add_to(&mut totals);
                 }
             }
             results.add_cell(cell, totals);
@@ -333,12 +342,7 @@ impl Fuzzer {
 
         let untested = untested_expectations(&results);
         let planned_runs = self.budget.is_none().then(|| plan.runs());
-        let results = results.finish(planned_runs, untested);
-        // Without a finished run there is nothing to resume, because unfinished classic sequences start again.
-        if results.runs_finished == 0 {
-            return Ok(results);
-        }
-        Ok(results.with_advice_to_resume())
+        Ok(results.finish(planned_runs, untested))
     }
 }
 
@@ -356,7 +360,7 @@ fn save_all(parts: &Parts<'_, Campaign>, open: &[Part<Campaign>]) -> Result<(), 
 }
 
 /// Returns the checks of the expectations that no random run has, each with its reason.
-fn untested_expectations(results: &PlanResults) -> Vec<Check> {
+fn untested_expectations(results: &PlanResults) -> Vec<Observation> {
     let scenario = &results.plan.scenario;
     let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
     let (replaced, dropped): (Vec<_>, Vec<_>) = results
@@ -364,20 +368,21 @@ fn untested_expectations(results: &PlanResults) -> Vec<Check> {
         .partition(|expectation| has_own_faults && expectation.needs_own_faults());
 
     let mut untested = results.untested(dropped.into_iter(), |_| DROPPED_BY_SEARCH.to_owned());
-    untested.extend(replaced.into_iter().map(|expectation| Check {
-        policy: Some(Policy::Replaced),
-        ..results.skipped(expectation, REPLACED.to_owned())
-    }));
+    untested.extend(
+        replaced.into_iter().map(|expectation| {
+            results.skipped(expectation, Gap::Inapplicable, REPLACED.to_owned())
+        }),
+    );
     untested
 }
 
-/// Returns a check with the status `NotTested` for everything that the runs of a cell should have reached.
-fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
+/// Observes everything that the runs of a cell should have reached, and did not.
+fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Observation> {
     let tested = || {
         totals
             .iter()
             .map(|total| &total.check)
-            .filter(|check| check.status != Status::NotTested)
+            .filter(|check| check.is_tested())
     };
     let lacks = |property: Property| !tested().any(|check| check.is(property));
 
@@ -385,30 +390,32 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
     let mut gaps: Vec<_> = generator(plan, cell)
         .kinds()
         .iter()
-        .map(|kind| Check::not_tested(CheckId::FaultKind(*kind), "it never had an effect"))
+        .map(|kind| Observation::not_tested(CheckId::FaultKind(*kind), "it never had an effect"))
         .collect();
     for invariant in plan.scenario.invariants_under(plan.profile(cell)) {
         if invariant.names_a_fault() {
-            gaps.push(Check {
-                policy: Some(Policy::Replaced),
-                ..Check::not_tested(CheckId::Invariant(invariant.name), REPLACED)
-            });
+            let id = CheckId::Invariant(invariant.name);
+            gaps.push(Observation::new(
+                id,
+                Observed::NotTested(Gap::Inapplicable),
+                REPLACED,
+            ));
         }
     }
 
     if lacks(Property::CommittedIsKept) {
-        gaps.push(Check::not_tested(
+        gaps.push(Observation::not_tested(
             Fact::NothingAcknowledged,
             "the cluster needs a [[producer]] that can write",
         ));
     }
     // The probes of a search are its `CheckId::FaultKind` checks.
     if !tested().any(|check| check.kind == CheckKind::Probe) {
-        gaps.push(Check::not_tested(Fact::NoFaultHadEffect, ""));
+        gaps.push(Observation::not_tested(Fact::NoFaultHadEffect, ""));
     }
     if lacks(Property::Recovers) {
-        gaps.push(Check::not_tested(Fact::RecoveryUntested, ""));
+        gaps.push(Observation::not_tested(Fact::RecoveryUntested, ""));
     }
-    gaps.extend(plan.gate.untested(totals.iter().map(|total| &total.check)));
+    gaps.extend(plan.gate.untested(totals.iter().map(|total| &*total.check)));
     gaps
 }

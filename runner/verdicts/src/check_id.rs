@@ -75,6 +75,8 @@ pub enum CheckId {
     Property(Property),
     /// A property or premise of a model, by its name.
     Model(String),
+    /// The stored result of a model's property, by the name of that property.
+    Stored(String),
     /// A model's violation that no search has confirmed: the names of the property and the profile.
     Unconfirmed(String, String),
     /// An `[[invariant]]` table, by its unique name.
@@ -95,7 +97,7 @@ pub enum CheckId {
     Setting(String),
     /// A name of `--require` that no check has decided.
     Required(String),
-    /// The harm that a row of [`MAIN_METRICS`](crate::MAIN_METRICS) describes.
+    /// The harm that a row of [`MAIN_METRICS`](crate::harm::MAIN_METRICS) describes.
     Harm(MetricId),
     /// A panic of isrlab, by its place in the source code.
     Panic(String),
@@ -120,7 +122,7 @@ impl CheckId {
                 (SelfCheck, property.name().into())
             }
             Self::Property(property) => (Guarantee, property.name().into()),
-            Self::Model(name) => (Guarantee, name.clone()),
+            Self::Model(name) | Self::Stored(name) => (Guarantee, name.clone()),
             Self::Unconfirmed(property, profile) => (
                 Premise,
                 format!("the violation of {property} under {profile} is confirmed or refuted"),

@@ -12,7 +12,7 @@ use isrlab_sim::event::Cause;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckId, CheckKind, Status};
+use crate::{Check, CheckId, CheckKind, Foreseen, Observation, Observed};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct Finding {
     /// The subject of the violated check.
     pub id: CheckId,
     /// Set for a built-in property, unless only `violates` with `at` shows the violation.
-    #[serde(rename = "cause_id", with = "crate::verdicts::check::cause_name")]
+    #[serde(rename = "cause_id", with = "crate::observation::cause_name")]
     pub cause: Option<Cause>,
     /// For display: the name of a property or an invariant, or [`EXPECTATION`].
     pub property: String,
@@ -34,10 +34,10 @@ pub struct Finding {
 impl Finding {
     /// Returns the finding of a violated property, invariant or expectation, even if the violation is expected or
     /// allowed. Returns `None` for any other check.
-    pub fn shown_by(check: &Check) -> Option<Finding> {
+    pub fn shown_by(check: &Observation) -> Option<Finding> {
         let can_be_finding = check.kind.is_property()
             || matches!(check.kind, CheckKind::SelfCheck | CheckKind::Expectation);
-        if !check.has_violation() || !can_be_finding {
+        if !check.is_violated() || !can_be_finding {
             return None;
         }
 
@@ -57,10 +57,9 @@ impl Finding {
 
     /// Like [`Finding::shown_by`], but without a violation that only `violates` with `at` shows.
     /// A changed run cannot be searched for that.
-    pub fn of(check: &Check) -> Option<Finding> {
-        // `evaluate::add_expected_violation` creates these checks.
+    pub fn of(check: &Observation) -> Option<Finding> {
         let is_momentary = check.kind == CheckKind::Guarantee
-            && check.status == Status::Allowed
+            && check.result == Observed::Violated(Foreseen::Expected)
             && check.cause.is_none();
         if is_momentary {
             None
@@ -71,7 +70,7 @@ impl Finding {
 
     /// Returns the findings of a run, the most serious first.
     pub fn all_in(checks: &[Check]) -> Vec<Finding> {
-        let findings = checks.iter().filter_map(Finding::of);
+        let findings = checks.iter().filter_map(|check| Finding::of(check));
         findings.sorted().dedup().collect()
     }
 

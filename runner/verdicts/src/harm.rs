@@ -40,24 +40,24 @@ pub struct Warning {
 
 impl MainMetric {
     /// Whether a run has the harm of this row. A trigger without a value counts as 0.
-    pub(crate) fn is_harm_in(&self, spec: &ClusterSpec, summary: &RunSummary) -> bool {
+    pub fn is_harm_in(&self, spec: &ClusterSpec, summary: &RunSummary) -> bool {
         self.harm.is_some_and(|harm| {
             value(harm.trigger, summary) > harm.threshold && (harm.applies)(spec, summary)
         })
     }
 
     /// Whether the harm is an outage, which an invariant can limit too.
-    pub(crate) fn is_outage(&self) -> bool {
+    pub fn is_outage(&self) -> bool {
         self.metric == UnavailableMsMax
     }
 
     /// Whether a violation of `property` is this harm, so that a warning would only repeat it.
-    pub(crate) fn is_violation_of(&self, property: Property) -> bool {
+    pub fn is_violation_of(&self, property: Property) -> bool {
         (self.metric, property) == (RecordsDuplicated, Property::NoDuplicates)
     }
 
     /// Returns the metrics that measure the harm of this row.
-    pub(crate) fn measured_by(&self) -> impl Iterator<Item = MetricId> {
+    pub fn measured_by(&self) -> impl Iterator<Item = MetricId> {
         let trigger = self.harm.map(|harm| harm.trigger);
         let others = self.warning.map(|warning| warning.also_measured_by);
         itertools::chain!(
@@ -136,7 +136,7 @@ const fn metric(metric: MetricId) -> MainMetric {
 }
 
 /// Returns the value of a metric in a run, or 0 if it has none.
-pub(crate) fn value(metric: MetricId, summary: &RunSummary) -> f64 {
+pub fn value(metric: MetricId, summary: &RunSummary) -> f64 {
     let value = metric.metric().value(summary);
     value.map_or(0.0, |value| value.as_f64())
 }
@@ -190,8 +190,8 @@ const WAITS: &[MetricId] = &[
     RecordsDelayed,
 ];
 
-/// The harms that a remedy can increase. Each but the [`TOLERABLE`] ones keeps records from their readers.
-pub(crate) const PRICED: &[MetricId] = &[
+/// The harms that a remedy can increase. Each but the `TOLERABLE` ones keeps records from their readers.
+pub const PRICED: &[MetricId] = &[
     RecordsLost,
     RecordsFailed,
     RecordsMissed,

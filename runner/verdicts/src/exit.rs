@@ -10,7 +10,7 @@ pub enum ExitCode {
     Violated = 1,
     /// An option or an input file is invalid.
     BadInput = 2,
-    /// A limit, an interrupt or an I/O failure; with `--strict`, also something that was not tested.
+    /// A limit, an interrupt or an I/O failure; in a test, also something that was not tested.
     Inconclusive = 3,
     /// There was nothing to run or show, such as a trace without lines.
     NothingRan = 4,

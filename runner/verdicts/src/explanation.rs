@@ -1,4 +1,4 @@
-//! Why a check failed: the changes with which it holds. The module `experiment` finds them.
+//! Why a check failed: the changes with which it holds. The runner's experiments find them.
 
 use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::{Measurement, SettingValue, Untried};
@@ -6,7 +6,7 @@ use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
 use serde::{Deserialize, Serialize};
 
-use crate::verdicts::harm::TOLERABLE;
+use crate::harm::TOLERABLE;
 
 /// The result of repeating a failed run with one thing changed at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +25,9 @@ pub struct Explanation {
     pub needs_more_failures: bool,
     /// How often the check fails; set if a replay or a sweep has found no cause.
     pub sample: Option<SeedSample>,
+    /// If runs were cut short: a duration in seconds with which none is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enough_duration_s: Option<u64>,
     /// Whether the limit on repetitions, or an interrupt, left some out.
     pub has_left_out: bool,
 }
@@ -160,7 +163,7 @@ pub enum RunDifference {
 
 impl RunDifference {
     /// Whether it changes a value of the scenario, and not the code of Kafka.
-    pub(crate) fn is_setting(&self) -> bool {
+    pub fn is_setting(&self) -> bool {
         matches!(
             self,
             RunDifference::Setting { .. } | RunDifference::WithoutOverride { .. }

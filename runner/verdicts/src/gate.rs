@@ -1,15 +1,18 @@
 //! `--require` and `--allow`, for runs and models alike.
 //!
-//! The two options form a *gate*, which changes the status of checks before they decide the exit code.
-//! `--allow` turns a violation into a tolerated one. `--require` does the opposite, and also demands that the
-//! property was tested.
+//! The two options form a *gate*. It only says which observations they name; [`judge`](crate::judge) decides the effect.
 
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownCheckName};
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckId, CheckKind, Finding, Policy, RunError, Status};
+use crate::{CheckId, CheckKind, Finding, Observation, Observed};
+
+/// A name of `--require` or `--allow` is unknown, or both options have it.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct GateError(String);
 
 /// The properties that must hold, and the violations that are excused. A requirement takes precedence.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,10 +29,10 @@ impl Gate {
     ///
     /// # Errors
     /// If a name is unknown, or both required and allowed.
-    pub fn validate(&self, names: &CheckNames<'_>) -> Result<(), RunError> {
+    pub fn validate(&self, names: &CheckNames<'_>) -> Result<(), GateError> {
         let refuse = |option: &str, error: UnknownCheckName| {
             let help = error.help.map_or(String::new(), |help| format!("; {help}"));
-            RunError::refused(format!(
+            GateError(format!(
                 "{option}: {}{help}\n  accepted: {}",
                 error.message, error.accepted
             ))
@@ -43,7 +46,7 @@ impl Gate {
             let result = names.check_allowed(name);
             result.map_err(|error| refuse("--allow", error))?;
             if self.requires(name) {
-                return Err(RunError::refused(format!(
+                return Err(GateError(format!(
                     "--require {name} contradicts --allow {name}; give only one of them"
                 )));
             }
@@ -65,26 +68,31 @@ impl Gate {
         self.require.iter().any(|name| name == property)
     }
 
-    /// Whether the gate excuses a violation, or an unused setting or part.
+    /// Whether the observation is about a required property.
+    pub fn demands(&self, observation: &Observation) -> bool {
+        observation.kind.is_property() && self.requires(&observation.name)
+    }
+
+    /// Whether a name in `allow` covers a violation, or something that was not tested.
     ///
-    /// Nothing excuses a failed self-check, and `all` covers no setting or part.
+    /// Nothing covers a failed self-check, and `all` covers only violations.
     /// A name that allows a loss also allows its [risk](Finding::is_risk).
-    pub fn allows(&self, check: &Check) -> bool {
-        let accepts_unused =
-            |name: &String| check.status == Status::NotTested && self.allow.contains(name);
-        match &check.id {
-            CheckId::Setting(name) => accepts_unused(name),
-            CheckId::Part(part) => accepts_unused(&part.allowed_name()),
-            _ => check.status == Status::Violated && self.names(check),
+    pub fn allows(&self, observation: &Observation) -> bool {
+        match &observation.id {
+            CheckId::Stored(_) => false,
+            CheckId::Setting(name) => self.allow.contains(name),
+            CheckId::Part(part) => self.allow.contains(&part.allowed_name()),
+            CheckId::Unconfirmed(property, _) => self.allows_in_model(property),
+            _ => Finding::shown_by(observation).is_some_and(|finding| self.names(&finding)),
         }
     }
 
-    /// Whether a name in `allow` covers the violation of `check`, even if that is already excused.
-    pub fn names(&self, check: &Check) -> bool {
-        let Some(finding) = Finding::shown_by(check) else {
-            return false;
-        };
+    /// Whether a name in `allow` covers a violation of this property of a model.
+    pub fn allows_in_model(&self, property: &str) -> bool {
+        self.allows(&Observation::violated(CheckId::Model(property.into()), ""))
+    }
 
+    fn names(&self, finding: &Finding) -> bool {
         let loss = finding.is_risk().then(|| Finding {
             property: Property::CommittedIsKept.name().to_owned(),
             ..finding.clone()
@@ -99,36 +107,33 @@ impl Gate {
             && self.allow.iter().any(matches)
     }
 
-    /// Makes a violation of a required property fail, and excuses an allowed one.
-    pub fn apply(&self, check: &mut Check) {
-        if check.kind.is_property() && self.requires(&check.name) {
-            check.policy = Some(Policy::Required);
-            if check.status == Status::Allowed {
-                check.status = Status::Violated;
-            } else if check.was_false {
-                check.evidence.insert_str(0, "it was false, but ");
-            }
-        } else if self.allows(check) {
-            check.policy = Some(Policy::Allowed);
-            check.status = Status::Allowed;
-        }
-    }
-
-    /// Returns a check that makes the command incomplete, for each required property that none of `checks` decides.
+    /// Observes each required property that none of `observations` decides. It makes the command incomplete.
     ///
-    /// `checks` are those of one run, or of a search under one profile.
-    pub fn untested<'a>(&self, checks: impl Iterator<Item = &'a Check> + Clone) -> Vec<Check> {
+    /// `observations` are those of one run, or of a search under one profile.
+    pub fn untested<'a>(
+        &self,
+        observations: impl Iterator<Item = &'a Observation> + Clone,
+    ) -> Vec<Observation> {
         let mut gaps = Vec::new();
         for name in self.require.iter().unique() {
-            let same = checks
+            let same = observations
                 .clone()
-                .filter(|check| check.kind.is_property() && check.name == *name);
-            let reason = match same.max_by_key(|check| check.rank()) {
-                None => "it does not apply",
-                Some(check) if check.status == Status::NotTested => &check.evidence,
-                Some(_) => continue,
+                .filter(|observation| observation.kind.is_property() && observation.name == *name);
+            if same.clone().any(Observation::is_tested) {
+                continue;
+            }
+
+            let reason = match same.last() {
+                None => "it does not apply".to_owned(),
+                Some(last) if last.result == Observed::NotPromised => {
+                    format!("it was false, but {}", last.evidence)
+                }
+                Some(last) => last.evidence.clone(),
             };
-            gaps.push(Check::not_tested(CheckId::Required(name.clone()), reason));
+            gaps.push(Observation::not_tested(
+                CheckId::Required(name.clone()),
+                reason,
+            ));
         }
         gaps
     }

@@ -1,0 +1,123 @@
+//! The one function that decides whether an observation passes.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{CheckKind, Foreseen, Gap, Gate, Observation, Observed, Outcome};
+
+/// Everything that a command adds to its observations.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policy {
+    /// `--require`, and the names that `--allow` or the scenario allows.
+    pub gate: Gate,
+    /// Whether the command is a test.
+    pub strictness: Strictness,
+    /// Where the observations come from.
+    pub source: Source,
+}
+
+/// How much a command demands. Each variant demands all that the one before it does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Strictness {
+    /// Nothing is expected. Only a violated guarantee fails.
+    #[default]
+    Exploration,
+    /// A loss that the settings allow fails too, and whatever was not tested makes the command incomplete.
+    Test,
+    /// `--strict`: a test that also misses the expectations that a changed built-in scenario has dropped.
+    Strict,
+}
+
+impl Strictness {
+    /// Returns the strictness of a command. `--strict` or `--require` make it a test, and so does `expects_something`.
+    pub fn of(has_strict_option: bool, gate: &Gate, expects_something: bool) -> Self {
+        if has_strict_option {
+            Strictness::Strict
+        } else if expects_something || !gate.require.is_empty() {
+            Strictness::Test
+        } else {
+            Strictness::Exploration
+        }
+    }
+
+    /// Whether the command is a test.
+    pub fn is_test(self) -> bool {
+        self >= Strictness::Test
+    }
+}
+
+/// The origin of an observation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Source {
+    /// A simulation of the scenario as it is written.
+    #[default]
+    Simulation,
+    /// A simulation with random faults. Known bugs are findings there.
+    Fuzzer,
+    /// A run on real brokers. It asks whether that build has a bug, so nothing excuses a violated guarantee.
+    RealBrokers,
+    /// The search of a model.
+    Model,
+}
+
+/// Why a violation or a missing test does not fail its command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Excuse {
+    /// See [`Foreseen::Expected`].
+    Expected,
+    /// `--allow` or the key `allow` names it.
+    AllowedByName,
+    /// See [`Foreseen::KnownRisk`].
+    KnownRisk,
+    /// Kafka promises nothing with these settings, and the command is no test.
+    AllowedBySettings,
+}
+
+/// The result of [`judge`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Judgement {
+    /// The effect on the command.
+    pub outcome: Outcome,
+    /// The excuse that applied, if any.
+    pub excuse: Option<Excuse>,
+}
+
+/// Returns the effect of an observation on a command with this policy. The first arm that matches decides.
+pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
+    use {CheckKind::*, Observed::*, Outcome::*};
+    let is_test = policy.strictness.is_test();
+    let is_real = policy.source == Source::RealBrokers;
+    let is_required = policy.gate.demands(observation);
+    let is_allowed = || policy.gate.allows(observation);
+
+    let (outcome, excuse) = match (observation.result, observation.kind) {
+        (Held, _) | (Noted, Harm) => (Passed, None),
+        (Noted, _) => (Tolerated, None),
+
+        (Violated(_), SelfCheck) => (Bug, None),
+        (Violated(_), _) if is_required => (Failed, None),
+        (Violated(_), Guarantee) if is_real => (Failed, None),
+        (Violated(_), Probe) => (Passed, Some(Excuse::Expected)),
+        (Violated(Foreseen::Expected), _) => (Tolerated, Some(Excuse::Expected)),
+        (Violated(_), _) if is_allowed() && !is_real => (Tolerated, Some(Excuse::AllowedByName)),
+        (Violated(Foreseen::KnownRisk), _) if policy.source != Source::Fuzzer => {
+            (Tolerated, Some(Excuse::KnownRisk))
+        }
+        (Violated(_), AllowedLoss) if !is_test => (Tolerated, Some(Excuse::AllowedBySettings)),
+        (Violated(_), _) => (Failed, None),
+
+        (NotPromised, _) if is_required => (Incomplete, None),
+        (NotTested(_), Start) => (NothingRan, None),
+        (NotTested(_), Completion) => (Incomplete, None),
+        (NotPromised | NotTested(Gap::Inapplicable), _)
+        | (NotTested(_), SelfCheck | Guarantee | Probe) => (NotApplicable, None),
+        (NotTested(Gap::ScenarioChanged), _) if policy.strictness != Strictness::Strict => {
+            (NotApplicable, None)
+        }
+        (NotTested(_), Part) if is_allowed() => (Passed, Some(Excuse::AllowedByName)),
+        (NotTested(_), _) if is_allowed() => (Tolerated, Some(Excuse::AllowedByName)),
+        (NotTested(_), _) if is_test => (Incomplete, None),
+        (NotTested(_), _) => (Skipped, None),
+    };
+    Judgement { outcome, excuse }
+}

@@ -1,0 +1,151 @@
+//! Adds up one check over the runs of a *cell*, which are runs that differ only in their seed.
+
+use std::cmp::Ordering;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Check, Gap, Observation, Observed, Outcome, Policy, Status};
+
+/// One check over all runs of a cell, or a check of the whole command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckTotal {
+    /// The number of the cell; `None` for a check of the whole command or of a model.
+    pub cell: Option<usize>,
+    /// The profile or rule; may be empty.
+    pub profile: String,
+    /// The varied values of the cell, or the name of the model; may be empty.
+    pub settings: String,
+    /// The effect of `check` on the command.
+    pub outcome: Outcome,
+    /// The check in the worst run: the first with the largest violation, or the one that came closest to a limit or
+    /// exceeded it most.
+    pub check: Check,
+    /// The seed of that run.
+    pub seed: Option<u64>,
+    /// The number of runs with that status.
+    pub runs: u64,
+    /// The command that shows a violation; otherwise empty.
+    pub command: String,
+}
+
+/// Whether a total quotes the `new` run in place of the `old` one, which has the same rank.
+///
+/// A margin is the distance from a limit, on either side. So the worst pass has the smallest margins, and the
+/// worst failure has the largest. The worst violation of a property affects the most records, and then partitions.
+fn is_worse(new: &Check, old: &Check) -> bool {
+    if let Some((new, old)) = new.violation.as_ref().zip(old.violation.as_ref()) {
+        return (new.records, new.partitions) > (old.records, old.partitions);
+    }
+    if new.result != Observed::Held {
+        // An infinite value has no margin, and is the furthest of all.
+        return !old.margins.is_empty() && (new.margins.is_empty() || new.margins > old.margins);
+    }
+
+    // Margins are relative to their limits, so they would favour the higher end of a range.
+    if let Some((new, old)) = new.measurement.as_ref().zip(old.measurement.as_ref()) {
+        return new.distance() < old.distance();
+    }
+    !new.margins.is_empty() && (old.margins.is_empty() || new.margins < old.margins)
+}
+
+/// Orders the results of one check in several runs. From lowest to highest: not tested, held, required but false,
+/// allowed, violated.
+fn rank(check: &Check) -> (Status, bool) {
+    if check.is_required_but_false() {
+        (Status::Held, true)
+    } else {
+        (check.status, false)
+    }
+}
+
+impl From<&CheckTotal> for Outcome {
+    fn from(total: &CheckTotal) -> Outcome {
+        total.outcome
+    }
+}
+
+impl From<Check> for CheckTotal {
+    fn from(check: Check) -> Self {
+        CheckTotal {
+            cell: None,
+            profile: String::new(),
+            settings: String::new(),
+            outcome: check.outcome,
+            check,
+            seed: None,
+            runs: 0,
+            command: String::new(),
+        }
+    }
+}
+
+impl CheckTotal {
+    /// Judges an observation that belongs to no run.
+    pub fn new(observation: Observation, policy: &Policy) -> Self {
+        Check::new(observation, policy).into()
+    }
+
+    /// Returns the total that a report quotes for one check in several cells: the first of those with the worst
+    /// [run](Self::check). All `totals` must have the same status.
+    pub fn quoted<'a>(totals: impl IntoIterator<Item = &'a CheckTotal>) -> Option<&'a CheckTotal> {
+        totals.into_iter().reduce(|old, new| {
+            if is_worse(&new.check, &old.check) {
+                new
+            } else {
+                old
+            }
+        })
+    }
+
+    /// Creates the total of a single run.
+    pub fn of_run(check: Check, seed: u64) -> Self {
+        CheckTotal {
+            seed: Some(seed),
+            runs: 1,
+            ..check.into()
+        }
+    }
+
+    /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
+    pub fn add_to(self, totals: &mut Vec<CheckTotal>) {
+        // A used part outranks one that is unused and allowed.
+        self.add_ranked(totals, |check| {
+            let had_records = check.result != Observed::NotTested(Gap::Records);
+            (had_records, rank(check))
+        });
+    }
+
+    /// Adds a later seed to the totals of its cell, and returns the total of its check. The worst outcome counts,
+    /// among the seeds that did not [miss](Observation::was_missed_by_seed) the check.
+    pub fn add_seed_to(self, totals: &mut Vec<CheckTotal>) -> &CheckTotal {
+        self.add_ranked(totals, |check| {
+            (!check.was_missed_by_seed(), check.outcome, rank(check))
+        })
+    }
+
+    /// Merges this total into that of the same check. A higher rank replaces a lower one, and equal ranks add up.
+    fn add_ranked<R: Ord>(
+        self,
+        totals: &mut Vec<CheckTotal>,
+        rank: fn(&Check) -> R,
+    ) -> &CheckTotal {
+        let key = self.check.key();
+        let Some(index) = totals.iter().position(|total| total.check.key() == key) else {
+            return totals.push_mut(self);
+        };
+
+        let total = &mut totals[index];
+        match rank(&self.check).cmp(&rank(&total.check)) {
+            Ordering::Less => {}
+            Ordering::Equal => {
+                total.runs += self.runs;
+                if is_worse(&self.check, &total.check) {
+                    total.check = self.check;
+                    total.seed = self.seed;
+                }
+            }
+            Ordering::Greater => *total = self,
+        }
+        total
+    }
+}
