@@ -26,7 +26,8 @@ impl Observer for IsrLog {
 fn main() -> Result<(), isrlab::Error> {
     let scenario = Scenario::load("follower-pause")?.profile("post-4485");
     let mut log = IsrLog::default();
-    scenario.observe(&mut log)?;
+    let results = scenario.observe(&mut log)?;
+    assert!(results.outcome.is_pass());
     assert_eq!(log.kinds, [IsrChangeKind::Shrink, IsrChangeKind::Expand]);
     Ok(())
 }

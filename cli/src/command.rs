@@ -21,7 +21,7 @@ Exit codes:
   1  failure: a property was violated
   2  invalid options or input
   3  incomplete: interrupted, a limit was reached, a file could not be read or written, or a
-     required property was not tested
+     test left something untested
   4  nothing ran
   5  a self-check failed: this is a bug in isrlab";
 

@@ -239,6 +239,7 @@ fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     )?;
     let file = ScenarioFile {
         about: Some(story.text()),
+        seed: Some(scenario.seed()),
         ..scenario.file().clone()
     };
     example.story = story.paragraphs;

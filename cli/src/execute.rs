@@ -28,9 +28,9 @@ use crate::{examples, interrupt, output, paths};
 pub(crate) struct RunArgs {
     #[command(flatten)]
     pub input: ScenarioArgs,
-    /// Fail in more cases, as CI should. Exit with 1 if acknowledged records are lost unexpectedly, even if a
-    /// setting such as acks=1 allows it. Exit with 3 if a run was cut short, a fault never happened, a
-    /// setting was not used, or an expectation or invariant was not tested
+    /// Make the command a test even if nothing is expected. A test exits with 1 if acknowledged records are lost
+    /// unexpectedly, even if a setting such as acks=1 allows it. It exits with 3 if a run was cut short, a fault or
+    /// a setting had no effect, or an expectation or invariant was not tested
     #[arg(long, help_heading = "Exit code")]
     strict: bool,
     #[command(flatten)]
@@ -187,6 +187,7 @@ impl RunArgs {
             if is_finished {
                 // The command can have changed: a finished search names its `--seeds` in place of its `--budget`.
                 folder.manifest.command.clone_from(&results.command);
+                folder.manifest.seeds = Some(results.seeds_judged());
             }
             write_page(
                 folder,

@@ -11,7 +11,7 @@ use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::Identity;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster, with_default_fixes};
-use isrlab_runner::{Control, ExitCode, PlanProgress, RunError, dask};
+use isrlab_runner::{Budget, Control, ExitCode, PlanProgress, RunError, dask};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
 
@@ -121,7 +121,7 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         } else {
             fuzzer.run(&parts)?
         };
-        results.explain(Control { stop, progress })?;
+        results.explain(&mut Budget::new(plan.threads, Control { stop, progress }))?;
         Ok::<_, RunError>(results)
     })?;
 

@@ -41,7 +41,7 @@ pub(crate) fn init(InitArgs { file: path }: &InitArgs) -> Result<ExitCode, RunEr
     }
 
     let text = format!(
-        "Wrote {name}. Run it with\n  isrlab replay {} --strict\n",
+        "Wrote {name}. Run it with\n  isrlab replay {}\n",
         quoted(&name)
     );
     Ok(output::result(&text, ExitCode::Held))

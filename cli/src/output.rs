@@ -104,7 +104,8 @@ fn coloured(text: &str, verdict: &Headline) -> String {
         let style = match mark {
             Mark::Ok => Style::new().green(),
             Mark::Failed => Style::new().red(),
-            _ => Style::new().yellow(),
+            Mark::Warning | Mark::Inconclusive => Style::new().yellow(),
+            Mark::Unmarked => Style::new(),
         };
         Some(format!("{}{rest}", style.bold().apply_to(start)))
     };

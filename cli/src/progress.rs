@@ -4,7 +4,7 @@ use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use isrlab_runner::{ClassicsProgress, Control, PlanProgress};
+use isrlab_runner::{ClassicsProgress, Control, PlanProgress, Repeating};
 
 /// The layout of a bar with a message, for [`Display::new`].
 pub(crate) const BAR: &str = "{bar:30} {msg}";
@@ -22,6 +22,15 @@ const SHORT_VIRTUAL_NS_MAX: u64 = 3_600 * 1_000_000_000;
 pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
     let display = Display::new(is_shown, BAR);
     let progress = &|progress: &PlanProgress| {
+        if let Some(purpose) = progress.repeating {
+            display.announce(purpose);
+            return display.update(|_| {
+                let percent = 100 * progress.runs_done / progress.runs;
+                display.bar.set_position(percent as u64);
+                format!("{percent} %: {}", describe_repetitions(purpose, progress))
+            });
+        }
+
         if progress.runs > SHORT_RUNS_MAX || progress.virtual_ns > SHORT_VIRTUAL_NS_MAX {
             display.suggest_release_build();
         }
@@ -54,6 +63,8 @@ pub(crate) struct Display {
     interval: Duration,
     /// The time of the next update, from the start.
     due: Mutex<Duration>,
+    /// The reason for the added runs that were shown last.
+    announced: Mutex<Option<Repeating>>,
 }
 
 impl Display {
@@ -75,6 +86,15 @@ impl Display {
             bar,
             interval,
             due: Mutex::new(interval.max(BAR_DELAY)),
+            announced: Mutex::new(None),
+        }
+    }
+
+    /// Makes the next update due if the command adds runs for a new reason. Those often end before a log's next line.
+    fn announce(&self, purpose: Repeating) {
+        let mut announced = self.announced.lock().expect("no thread has panicked");
+        if announced.replace(purpose) != Some(purpose) {
+            *self.due.lock().expect("no thread has panicked") = BAR_DELAY;
         }
     }
 
@@ -129,6 +149,20 @@ impl Display {
         } else {
             self.bar.set_message(line);
         }
+    }
+}
+
+/// Says why the command adds runs, and how far it is.
+fn describe_repetitions(purpose: Repeating, progress: &PlanProgress) -> String {
+    let PlanProgress {
+        runs, runs_done, ..
+    } = *progress;
+    match purpose {
+        Repeating::Seeds => format!("no failure so far; trying seed {} of {runs}", runs_done + 1),
+        Repeating::Failure => {
+            format!("a check has failed; repeating runs to find the cause ({runs_done} so far)")
+        }
+        Repeating::CutShort => "a run was cut short; trying a longer duration".to_owned(),
     }
 }
 

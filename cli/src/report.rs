@@ -2,7 +2,7 @@
 //!
 //! The page is written first, so a later step can still change the exit code. The page is then corrected or removed.
 
-use isrlab_reports::ci::{annotations, write_junit};
+use isrlab_reports::ci::{annotations, check_json, write_junit};
 use isrlab_reports::document::{Document, Headline};
 use isrlab_runner::folder::{Folder, REPORT_FILE};
 use isrlab_runner::{
@@ -79,7 +79,7 @@ impl OutputOptions {
                 }
                 data["outcome"] = json!(outcome);
                 data["exit_code"] = json!(code as u8);
-                data["checks"] = json!(checks);
+                data["checks"] = checks.iter().map(check_json).collect();
                 format!("{data:#}\n")
             }
         };

@@ -64,7 +64,8 @@ pub(crate) struct ReproduceArgs {
     /// Change a setting of the scenario, such as replica.lag.time.max.ms=5s; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     set: Vec<(String, String)>,
-    /// Exit with 1 on a loss that the settings allow, and with 3 if an expectation or invariant was not tested
+    /// Exit with 1 on a loss that the settings allow, and with 3 if an expectation or invariant was not tested. That is
+    /// the default for a file with expectations or invariants
     #[arg(long)]
     strict: bool,
     /// Output folder [default: one in isrlab-out]

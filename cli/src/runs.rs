@@ -13,8 +13,8 @@ use isrlab_reports::table::{EventFiles, Identity, RunTables, write_differences};
 use isrlab_reports::{document, story};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
-    Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, RunRecord, Sampling, Statistic,
-    dask, parallel, run_unobserved,
+    Budget, Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, RunRecord, Sampling,
+    SeedTrial, Statistic, dask, parallel, run_unobserved,
 };
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimTime;
@@ -28,8 +28,8 @@ use crate::scenario::print_notes_for;
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
-    /// Repeat each run with this many random seeds [default: 1; in a sweep the scenario's, or 20 if
-    /// it has expectations]
+    /// Repeat each run with this many random seeds [default: a replay of your own test tries 20 and shows one, and any
+    /// other runs 1; a sweep runs the scenario's, or 20 if it has expectations]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     #[command(flatten)]
@@ -63,7 +63,11 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
 /// Runs the scenario under each profile, and reports the results with the details of the worst seed.
 pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     let options = &args.run;
-    let plan = &plan(args)?;
+    let mut plan = plan(args)?;
+    if args.seeds.is_none() && options.input.seed.is_none() {
+        plan = plan.with_further_seeds();
+    }
+    let plan = &plan;
     print_notes_for(&plan.scenario, &[], &options.output);
     plan.check(interrupt::control())?;
 
@@ -72,10 +76,10 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
         run_observed(options, plan, folder.as_mut(), control)
     })?;
 
-    let identity = Identity::by_profile(plan);
+    let shown = results.plan.clone();
     options.report(
         folder,
-        identity,
+        Identity::by_profile(&shown),
         results,
         &details,
         |results, figures, folder| document::replay(results, &details, figures, folder),
@@ -111,7 +115,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
             Some(folder) => write_differences(folder, &parts, &mut results)?,
             None => results.compare(&parts, |_| Ok(()))?,
         }
-        results.explain(control)?;
+        results.explain(&mut Budget::new(plan.threads, control))?;
         let failed_run = observe_worst_failure(&results, control)?;
         Ok::<_, RunError>((results, failed_run))
     })?;
@@ -167,43 +171,46 @@ fn run_observed(
     control: Control<'_>,
 ) -> Result<(PlanResults, Details), RunError> {
     let (path, _temporary) = parts_path(folder.as_deref())?;
-    let parts: Parts<'_> = options.open_parts(plan, &path, control)?;
+    let has_files = folder.is_some();
+    let events_of = |plan| {
+        has_files.then_some(EventFiles {
+            identity: Identity::by_profile(plan),
+            parts: &path,
+        })
+    };
+    let mut parts: Parts<'_> = options.open_parts(plan, &path, control)?;
+    let mut kept_runs = record(plan, &parts, events_of(plan).as_ref())?;
+
+    let budget = &mut Budget::new(plan.threads, control);
+    let trial = SeedTrial::run(plan, parts.records(), budget)?;
+    let shown = trial.as_ref().map(|trial| trial.shown_plan(plan));
+    let shown = shown.filter(|shown| shown.seeds != plan.seeds);
+    if let Some(shown) = &shown {
+        // A further seed has failed. Its runs replace those of the first seed, also in the parts.
+        kept_runs.clear();
+        parts = Parts::open(shown, &path, control)?;
+        kept_runs = record(shown, &parts, events_of(shown).as_ref())?;
+    }
+    let plan = shown.as_ref().unwrap_or(plan);
+
+    let events = events_of(plan);
     let identity = Identity::by_profile(plan);
-    let events = folder.is_some().then_some(EventFiles {
-        identity,
-        parts: &path,
-    });
-
-    // The first seed is often the only one. Its details are kept, so that it need not run again.
-    let kept_runs = Mutex::new(BTreeMap::new());
-    let lock_kept_runs = || kept_runs.lock().expect("no thread has panicked");
-    parts.run(&|cell, seed, keep_going| {
-        let is_kept = seed == plan.seeds.first;
-        let log = if is_kept {
-            log_with_samples(plan, cell)
-        } else {
-            RunLog::new(cell.layout.clone())
-        };
-        let run = observe(cell, seed, events.as_ref(), log, keep_going)?;
-        let record = run.as_ref().map(|run| run.record.clone());
-        if is_kept && let Some(run) = run {
-            lock_kept_runs().insert((cell.number, seed), run);
-        }
-        Ok(record)
-    })?;
-
     let tables = folder.map(|folder| RunTables::create(folder, identity, events.as_ref()));
     let mut results = tabulate(&parts, tables.transpose()?, |records| {
-        PlanResults::of(plan, records)
+        PlanResults::of_trial(plan, trial, records)
     })?;
-    results.explain(control)?;
+    results.explain(budget)?;
 
+    let kept_runs = Mutex::new(kept_runs);
     let seed = match results.worst_cell() {
         Some(cell) if results.is_complete() => cell.worst_seed,
         _ => return Ok((results, Details::default())),
     };
     let runs = parallel(plan.threads, plan.cells(), |cell| {
-        let kept_run = lock_kept_runs().remove(&(cell, seed));
+        let kept_run = kept_runs
+            .lock()
+            .expect("no thread has panicked")
+            .remove(&(cell, seed));
         // Following every record is slow, so a run is repeated for that only if a story needs it.
         let needs_writes = results
             .checks
@@ -221,6 +228,33 @@ fn run_observed(
         observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
     })?;
     Ok((results, Details { runs }))
+}
+
+/// Does the missing runs of `parts`, and writes their `events`. Returns the details of the first seed by cell and seed.
+///
+/// That seed is often the only one, so it need not run again for the figures.
+fn record(
+    plan: &Plan,
+    parts: &Parts<'_>,
+    events: Option<&EventFiles<'_>>,
+) -> Result<BTreeMap<(usize, u64), RunDetails>, RunError> {
+    let kept_runs = Mutex::new(BTreeMap::new());
+    parts.run(&|cell, seed, keep_going| {
+        let is_kept = seed == plan.seeds.first;
+        let log = if is_kept {
+            log_with_samples(plan, cell)
+        } else {
+            RunLog::new(cell.layout.clone())
+        };
+        let run = observe(cell, seed, events, log, keep_going)?;
+        let record = run.as_ref().map(|run| run.record.clone());
+        if is_kept && let Some(run) = run {
+            let mut kept_runs = kept_runs.lock().expect("no thread has panicked");
+            kept_runs.insert((cell.number, seed), run);
+        }
+        Ok(record)
+    })?;
+    Ok(kept_runs.into_inner().expect("no thread has panicked"))
 }
 
 /// Returns an empty log that also keeps the samples for figures.

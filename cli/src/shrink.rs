@@ -170,7 +170,7 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
         ),
         _ => format!(
             "{} does not fail under {} with seed {}, so there is nothing to shrink; try another \
-             --profile or --seed, or search for a failure with `isrlab fuzz`",
+             --profile, or the --seed that `isrlab replay` names, or search for a failure with `isrlab fuzz`",
             scenario.name(),
             listed(scenario.selected().iter().map(|profile| profile.name())),
             scenario.seed()

@@ -16,7 +16,6 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use clap::Parser;
-use isrlab_runner::{CheckKind, CheckTotal, Outcome, Status, Strictness};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
@@ -203,7 +202,9 @@ fn compare(stored: &[Vec<String>], actual: &[Vec<String>]) -> Result<(), Failed>
 /// Returns the rows of a scenario.
 fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     let path = entry.path.to_str().unwrap();
-    let strict = Lab::new().run(&["replay", path, "--no-files", "--format=json", "--strict"]);
+    // The table pins one run, so no further seeds are tried.
+    let command = ["replay", path, "--no-files", "--seeds=1"];
+    let strict = Lab::new().run(&[&command[..], &["--format=json", "--strict"]].concat());
 
     // Overwriting the table must not accept the failures below. Only the cases about verdicts may fail or be refused.
     let is_about_verdicts = entry.path.parent().unwrap().ends_with("verdicts");
@@ -226,19 +227,19 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
 
     let results = strict.json();
     let cells = results["cells"].as_array().unwrap();
-    let checks: Vec<CheckTotal> = serde_json::from_value(results["checks"].clone())?;
+    let checks = results["checks"].as_array().unwrap();
 
-    // --strict changes no run, only the effect of its checks. So one replay gives both exit codes.
-    assert_eq!(exit_code(&checks, Strictness::Strict), strict.code);
-    let code = exit_code(&checks, Strictness::Exploration);
+    // --strict only demands more, so most scenarios need no second replay.
+    let code = match strict.code {
+        0 => 0,
+        _ => Lab::new().run(&command).code,
+    };
     if entry.group == "library" {
-        no_harm_is_uncovered(&checks)?;
+        no_harm_is_uncovered(checks)?;
     }
     if must_pass {
-        if code != 0 {
-            return Err(format!("isrlab replay {path} exits with {code}").into());
-        }
-        all_expectations_hold(&checks, cells)?;
+        nothing_is_violated(checks)?;
+        all_expectations_hold(checks, cells)?;
     }
 
     let start = vec![
@@ -250,47 +251,50 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     Ok(cells.iter().map(row).collect())
 }
 
-/// Returns the exit code that the runner gives to a command with these checks.
-fn exit_code(checks: &[CheckTotal], strictness: Strictness) -> i32 {
-    let policy = isrlab_runner::Policy {
-        strictness,
-        ..Default::default()
-    };
-    let judge = |total: &CheckTotal| match total.check.excuse {
-        Some(isrlab_runner::Excuse::AllowedByName) => total.clone(),
-        _ => CheckTotal::new((*total.check).clone(), &policy),
-    };
-    let totals: Vec<_> = checks.iter().map(judge).collect();
-    Outcome::of(&totals).exit_code() as i32
-}
-
 /// Fails on a warning about harm. A library scenario states its trouble as an expectation, or users learn to ignore `!`.
-fn no_harm_is_uncovered(checks: &[CheckTotal]) -> Result<(), Failed> {
-    for CheckTotal { check, profile, .. } in checks {
-        if check.kind == CheckKind::UncoveredHarm {
-            return Err(format!("no expectation covers {} under {profile}", check.name).into());
-        }
+fn no_harm_is_uncovered(totals: &[Value]) -> Result<(), Failed> {
+    match totals
+        .iter()
+        .find(|total| total["check"]["kind"] == "uncovered-harm")
+    {
+        Some(total) => Err(format!("no expectation covers this: {total}").into()),
+        None => Ok(()),
     }
-    Ok(())
 }
 
-/// Fails on an untested expectation, which leaves the exit code at 0. If a case has expectations, each of its profiles
-/// needs one.
-fn all_expectations_hold(checks: &[CheckTotal], cells: &[Value]) -> Result<(), Failed> {
-    let is_expectation = |total: &&CheckTotal| total.check.kind == CheckKind::Expectation;
-    let expectations: Vec<_> = checks.iter().filter(is_expectation).collect();
+/// Fails on a violation that is not expected or allowed. A case may lose records as its settings allow, and may leave
+/// a part unused or be cut short. Its exit code shows that.
+fn nothing_is_violated(totals: &[Value]) -> Result<(), Failed> {
+    let is_violation = |total: &&Value| {
+        let outcome = total["outcome"].as_str().unwrap();
+        ["failed", "bug", "nothing-ran"].contains(&outcome)
+            && total["check"]["kind"] != "allowed-loss"
+    };
+    match totals.iter().find(is_violation) {
+        Some(total) => Err(format!("a check fails: {total}").into()),
+        None => Ok(()),
+    }
+}
+
+/// Fails on an untested expectation. If a case has expectations, each of its profiles needs one.
+fn all_expectations_hold(totals: &[Value], cells: &[Value]) -> Result<(), Failed> {
+    let is_expectation = |total: &&Value| total["check"]["kind"] == "expectation";
+    let expectations: Vec<_> = totals.iter().filter(is_expectation).collect();
     if expectations.is_empty() {
         return Ok(());
     }
 
-    for CheckTotal { check, profile, .. } in &expectations {
-        if check.status != Status::Held {
-            return Err(format!("an expectation does not hold under {profile}: {check:?}").into());
+    for total in &expectations {
+        if total["check"]["status"] != "held" {
+            return Err(format!("an expectation does not hold: {total}").into());
         }
     }
     for cell in cells {
-        let profile = cell["profile"].as_str().unwrap();
-        if expectations.iter().all(|total| total.profile != profile) {
+        let profile = &cell["profile"];
+        if expectations
+            .iter()
+            .all(|total| total["profile"] != *profile)
+        {
             return Err(format!("the case expects nothing under {profile}").into());
         }
     }

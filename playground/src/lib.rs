@@ -275,6 +275,8 @@ fn run_scenario(
             .try_collect()?;
     }
     plan.threads = threads;
+    // No further seed runs here. The plan lists them, so that the verdict says so.
+    let plan = plan.with_further_seeds();
 
     let details = record(&plan, control)?;
     let results =
@@ -530,7 +532,7 @@ mod tests {
             response["verdict"]
                 .as_str()
                 .unwrap()
-                .contains("verdict good"),
+                .contains(r#"class="verdict "><p class="headline">Done"#),
             "{response}"
         );
         assert_eq!(response["playbacks"].as_array().unwrap().len(), 2);

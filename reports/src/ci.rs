@@ -1,4 +1,4 @@
-//! Reports checks to a CI system, as JUnit XML and as GitHub annotations.
+//! Reports checks to a CI system, as JSON, as JUnit XML and as GitHub annotations.
 //!
 //! A *check* is one result that can affect the exit code, such as a property or an expectation.
 //! An *annotation* is a line of output like `::error title=…::message`, which GitHub Actions shows beside the job.
@@ -10,6 +10,7 @@ use isrlab_runner::{CheckKind, CheckTotal, Fact, Observed, Outcome, RunError};
 use isrlab_scenarios::printable::escape;
 use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use serde_json::{Value, json};
 
 use crate::explanation::advice;
 use crate::group::grouped;
@@ -18,6 +19,22 @@ use crate::wording::{clause, evidence};
 
 /// GitHub shows no more than ten errors of a step.
 const SHOWN_MAX: usize = 10;
+
+/// Returns a total as the JSON output has it: its `check` is the observation, with the status in place of the result.
+pub fn check_json(total: &CheckTotal) -> Value {
+    let mut check = json!(*total.check);
+    if let Some(fields) = check.as_object_mut() {
+        fields.remove("result");
+    }
+    check["status"] = json!(total.check.status);
+    if let Some(explanation) = &total.check.explanation {
+        check["explanation"] = json!(explanation);
+    }
+
+    let mut fields = json!(total);
+    fields["check"] = check;
+    fields
+}
 
 /// Writes a JUnit report with a suite for each profile, and a test case for each check except harms without a
 /// warning and the counters of a search. Each suite has the command's `verdict` as a property. The report has no times or dates.
@@ -67,6 +84,7 @@ fn title(
         CheckKind::Fault => format!("fault {} happens", check.name),
         CheckKind::Part => format!("the runs use {}", check.name),
         CheckKind::Setting => format!("setting {} is used", check.name),
+        CheckKind::NotSimulated => format!("the runs do not depend on {}", check.name),
         _ => check.name.clone(),
     };
     if let Some(cause) = check.cause {

@@ -170,6 +170,33 @@ pub(crate) fn measurement(measurement: &Measurement, sentence: &str, among: Amon
     }
 }
 
+/// States the value of an expectation in the `shown` run, and the one that came `closest` to its limit in all `seeds`:
+/// `8.70 s, and at most 10.22 s in 20 seeds`.
+pub(crate) fn shown_and_closest(
+    shown: &Measurement,
+    closest: &Measurement,
+    sentence: &str,
+    seeds: u64,
+) -> String {
+    let own = measurement(shown, sentence, Among::OneRun);
+    let seeds = human::counted(seeds, "seed");
+    let extreme = measured_value(closest);
+    if shown.quantity != closest.quantity {
+        let closest = measurement(closest, sentence, Among::SeveralRuns);
+        return format!("{closest} in {seeds}");
+    }
+
+    match closest.side {
+        Side::Upper if closest.value == 0.0 && shown.value == 0.0 => {
+            format!("{own} in {seeds}")
+        }
+        Side::Both if closest.limits.len() == 1 => format!("{own} in {seeds}"),
+        Side::Upper => format!("{own}, and at most {extreme} in {seeds}"),
+        Side::Lower => format!("{own}, and at least {extreme} in {seeds}"),
+        Side::Both => format!("{own}; of {seeds}, {extreme} came closest to a limit"),
+    }
+}
+
 /// Formats a mean and half the width of its interval in one unit: `13.6 ± 0.5 s`. A share is in percentage points.
 pub(crate) fn with_margin(statistic: Statistic, mean: f64, margin: f64) -> String {
     rounded(statistic, [mean, margin], margin, |[mean, margin], unit| {
@@ -254,6 +281,7 @@ fn subject(check: &Check) -> String {
         CheckKind::SelfCheck => format!("the self-check {name}"),
         CheckKind::Fault => format!("the fault \"{name}\""),
         CheckKind::Setting => format!("the setting {name}"),
+        CheckKind::NotSimulated => format!("Not simulated: {name}"),
         CheckKind::UncoveredHarm => {
             format!("clients had trouble, and no expectation covers {name}")
         }
@@ -282,8 +310,8 @@ fn verb(check: &Check) -> &'static str {
         (Part, _, None) => " took no part",
         (Setting, _, Some(_)) => " is not used, which is allowed",
         (Setting, _, None) => " is not used",
-        (Difference, _, Some(_)) => ", which is allowed",
-        (Difference, _, None) => "",
+        (Difference | NotSimulated, _, Some(_)) => ", which is allowed",
+        (Difference | NotSimulated, _, None) => "",
         (_, Held, _) => " held",
         (_, NotTested(_) | NotPromised, _) => " was not tested",
         (.., Some(Excuse::AllowedByName)) => " is violated but allowed",

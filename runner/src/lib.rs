@@ -12,8 +12,9 @@ mod execution;
 mod search;
 
 pub use error::RunError;
+pub use execution::budget::Budget;
 pub use execution::comparison::ProfileComparison;
-pub use execution::control::{ClassicsProgress, Control, PlanProgress, parallel};
+pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
 pub use execution::real::{Disturbance, PredictionRow, Reproduction};
@@ -21,6 +22,7 @@ pub use execution::results::{CellResult, PlanResults, Stop};
 pub use execution::run::{
     FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
 };
+pub use execution::seed_trial::{SeedTrial, TrialEnd};
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
 pub use search::{fuzz, shrink};

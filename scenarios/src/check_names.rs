@@ -1,14 +1,16 @@
 //! The names that `--require`, `--allow` and the key `allow` accept.
 //!
 //! `--require` takes a property or an invariant. `--allow` also takes the cause of a violation, `PROPERTY:CAUSE`,
-//! the sentence of an expectation, or an unused setting or part.
+//! the sentence of an expectation, an unused setting or part, or something that is not simulated.
 
 use std::iter::successors;
 
 use isrlab_protocol::properties::Property;
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
+use strum::IntoEnumIterator;
 
+use crate::Simplification;
 use crate::file::ScenarioFile;
 use crate::kafka;
 use crate::schema::SchemaNode;
@@ -101,7 +103,12 @@ impl<'a> CheckNames<'a> {
             properties.push(EXPECTATION);
         }
         let causes = [&self.causes[..], &self.expectations].concat();
-        let all = [&properties[..], &causes, &[ALLOW_ALL]].concat();
+        let mut all = [&properties[..], &causes, &[ALLOW_ALL]].concat();
+        if self.has_settings {
+            for missing in Simplification::iter() {
+                all.push(missing.allowed_name());
+            }
+        }
 
         // A part's own name is not enough, because a fault can have the name of a cause.
         let is_meant = |part: &&String| part.split_once('.').is_some_and(|(_, own)| own == name);
@@ -150,7 +157,7 @@ impl<'a> CheckNames<'a> {
             accepted += ", the sentence of an expectation";
         }
         if self.has_settings {
-            accepted += ", the name of an unused setting or part, \"brokers\", \"controllers\"";
+            accepted += ", the name of an unused setting or part or of something that is not simulated, \"brokers\", \"controllers\"";
         }
         format!("{accepted}, or \"{ALLOW_ALL}\"")
     }

@@ -159,7 +159,7 @@ mod tests {
         }
     }
 
-    /// Ensures that no setting passes `--strict` only because nobody thought of it.
+    /// Ensures that no setting passes a test only because nobody thought of it.
     #[test]
     fn each_setting_is_simulated_or_has_a_default_or_is_harmless() {
         let harmless = parse(include_str!("../tests/harmless_settings.txt"));

@@ -68,7 +68,7 @@ impl Scenario {
     }
 
     /// Returns the user's settings that could change the result and do not take effect, so that
-    /// `--strict` cannot pass. `axes` are those of a sweep.
+    /// a test cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let cells = self
             .diagonal(axes, |axis| axis.values().len())
@@ -127,6 +127,10 @@ impl Scenario {
                 Some(place) if layer.kind == LayerKind::File => place,
                 _ => layer.place.clone(),
             };
+            // A violation that the scenario demonstrates shows that its own file did what it should.
+            if layer.kind == LayerKind::File && self.expects_a_violation() {
+                continue;
+            }
             ignored.push(UnusedSetting::overruled(
                 &entry.path.key,
                 &place,

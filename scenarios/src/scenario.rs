@@ -134,6 +134,9 @@ pub enum OutsideFiles {
 }
 
 impl Scenario {
+    /// The first seed of a scenario without the key `seed`.
+    pub const DEFAULT_SEED: u64 = 1;
+
     /// Reads a built-in scenario or a scenario file. `reference` is treated as a file if it is not a built-in name, and
     /// either exists on disk or looks like a path.
     ///
@@ -320,6 +323,12 @@ impl Scenario {
     /// Returns the user-defined ISR rules in the scenario's `[[rule]]` tables.
     pub fn rules(&self) -> &[OwnRule] {
         &self.blueprint.rules
+    }
+
+    /// Whether the user's files have an expectation or an invariant. No built-in scenario or rule has an invariant.
+    pub fn has_users_checks(&self) -> bool {
+        let has_own_expectations = !self.is_built_in() && !self.expectations().is_empty();
+        has_own_expectations || self.file().invariant_names().next().is_some()
     }
 
     /// Returns the invariants that are checked in runs under `profile`.
@@ -717,9 +726,9 @@ impl Scenario {
         self.file().duration.0
     }
 
-    /// Returns the seed of its first run; 1 by default.
+    /// Returns the seed of its first run.
     pub fn seed(&self) -> u64 {
-        self.file().seed.unwrap_or(1)
+        self.file().seed.unwrap_or(Scenario::DEFAULT_SEED)
     }
 
     /// Returns the time between two samples of the timeline; above 0.

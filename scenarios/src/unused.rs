@@ -1,4 +1,4 @@
-//! The parts of a user's input that keep `--strict` from passing.
+//! The parts of a user's input that keep a test from passing.
 
 use std::fmt;
 

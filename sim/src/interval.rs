@@ -3,7 +3,7 @@
 //! A condition has the value 0 for false and 1 for true. For example, if `lag` is from 2 to 5, then `lag + 1`
 //! is from 3 to 6. `lag < 9` is from 1 to 1, and so certainly true. `lag < 4` is from 0 to 1, and so unknown.
 
-use isrlab_protocol::expression::{Expression, Operator};
+use isrlab_protocol::expression::{Expression, Operator, Unit};
 
 /// The lowest and the highest possible value. In nanoseconds, the error of a timestamp can exceed 64 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +19,10 @@ impl Interval {
     pub const TRUE: Interval = Interval(1, 1);
     /// Any number. This is not a valid value for a condition.
     pub const UNKNOWN: Interval = Interval(-INFINITY, INFINITY);
+    /// Any number from 0 on.
+    pub const NON_NEGATIVE: Interval = Interval(0, INFINITY);
+    /// A condition that may be true or false.
+    pub const UNDECIDED: Interval = Interval(0, 1);
 
     /// Returns the range with only this value.
     pub fn exactly(value: impl Into<i128>) -> Interval {
@@ -85,6 +89,94 @@ impl Interval {
         corners.sort_unstable();
         let [lowest, .., highest] = corners;
         Interval(lowest, highest)
+    }
+}
+
+/// The most ranges that [`is_always_true`] examines. Only a contrived condition needs more.
+const CASES_MAX: usize = 10_000;
+
+/// Whether a condition is true for all values that its quantities can have under its `premise`. `domain` returns those of one quantity.
+///
+/// It divides the domains at the condition's constants, so it also recognises `lag < 5 || lag >= 5`. It does not solve
+/// equations, and returns `false` if in doubt.
+pub fn is_always_true<Q: Copy + PartialEq>(
+    condition: &Expression<Q>,
+    premise: Option<&Expression<Q>>,
+    domain: impl Fn(Q) -> Interval,
+) -> bool {
+    if premise == Some(condition) {
+        return true;
+    }
+    let mut cuts = Vec::new();
+    let mut condition = simplified(condition, &mut cuts);
+    if let Some(premise) = premise {
+        let unmet = Expression::Not(Box::new(simplified(premise, &mut cuts)));
+        condition = Expression::Binary(Operator::Or, Box::new([unmet, condition]));
+    }
+
+    // A case lists narrowed ranges. The last entry of a quantity counts.
+    let mut cases: Vec<Vec<(Q, Interval)>> = vec![Vec::new()];
+    for _ in 0..CASES_MAX {
+        let Some(case) = cases.pop() else {
+            return true;
+        };
+        let read = |quantity| match case.iter().rfind(|(other, _)| *other == quantity) {
+            Some(&(_, range)) => range,
+            None => domain(quantity),
+        };
+        match Interval::of(&condition, &read) {
+            Interval::TRUE => continue,
+            Interval::FALSE => return false,
+            _ => {}
+        }
+
+        let divided = cuts.iter().find_map(|&(quantity, at)| {
+            let Interval(low, high) = read(quantity);
+            let parts = [Interval(low, at - 1), Interval(at, high)];
+            (low < at && at <= high).then_some((quantity, parts))
+        });
+        let Some((quantity, parts)) = divided else {
+            return false;
+        };
+        cases.extend(parts.map(|part| [&case[..], &[(quantity, part)]].concat()));
+    }
+    false
+}
+
+/// Decides each comparison of a term with itself. Adds to `cuts` the lowest value of each range of a quantity in which
+/// the condition may have another result.
+fn simplified<Q: Copy + PartialEq>(
+    expression: &Expression<Q>,
+    cuts: &mut Vec<(Q, i128)>,
+) -> Expression<Q> {
+    use {Expression::*, Operator::*};
+    match expression {
+        Constant(..) => expression.clone(),
+        // The quantity may be a condition of its own.
+        Quantity(quantity) => {
+            cuts.push((*quantity, 1));
+            expression.clone()
+        }
+        Not(operand) => Not(Box::new(simplified(operand, cuts))),
+        Binary(operator, operands) => match (operator, &**operands) {
+            (Equal | AtMost | AtLeast | NotEqual | Less | Greater, [left, right])
+                if left == right =>
+            {
+                Constant(operator.apply(0, 0), Unit::Condition)
+            }
+            (
+                _,
+                [Quantity(quantity), Constant(value, _)] | [Constant(value, _), Quantity(quantity)],
+            ) => {
+                let value = i128::from(*value);
+                cuts.extend([(*quantity, value), (*quantity, value + 1)]);
+                expression.clone()
+            }
+            _ => {
+                let operands = operands.each_ref().map(|operand| simplified(operand, cuts));
+                Binary(*operator, Box::new(operands))
+            }
+        },
     }
 }
 

@@ -234,6 +234,7 @@ impl Simulation {
             cut_short.push(CutShort::Records);
         }
         cut_short.extend(cluster.unfinished_faults());
+        cut_short.extend(under_load.falling_behind.map(CutShort::GrowingLag));
 
         let summary = RunSummary {
             history,

@@ -83,7 +83,7 @@ class Failure(Exception):
 class Result:
     """The result of a command. It prints like the command, and a notebook also shows its figures.
 
-    It is true if it `held`, so a test can `assert isrlab.replay("mine.toml", strict=True)`.
+    It is true if it `held`, so a test can `assert isrlab.replay("mine.toml")`.
 
     Pass `out="FOLDER"` to keep its files. Otherwise they are deleted together with this object.
     If you have used `folder` or `figures`, they stay until Python exits.
@@ -104,7 +104,7 @@ class Result:
 
     @property
     def verdict(self) -> str | None:
-        """The last line of the command, which starts with `Passed`, `Failed` or `Incomplete`.
+        """The last line of the command, which starts with `Passed`, `Done`, `Failed` or `Incomplete`.
 
         It is `None` for `logs`, which judges nothing.
         """

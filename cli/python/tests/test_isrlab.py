@@ -28,7 +28,7 @@ class Package(unittest.TestCase):
     def test_a_dictionary_is_a_scenario_and_tables_are_frames(self):
         result = isrlab.replay(CLUSTER, set={"broker.session.timeout.ms": "6s"})
         self.assertTrue(result.held)
-        self.assertRegex(result.verdict, "^Passed")
+        self.assertRegex(result.verdict, "^Done")
         changes = result.table("isr_changes")
         self.assertEqual(set(changes["change"]), {"shrink"})
         self.assertIn("<svg", result._repr_html_())
@@ -52,6 +52,17 @@ class Package(unittest.TestCase):
                 result = isrlab.replay("broker-killed", out=folder, verbose=bool(flags))
                 command = [isrlab._program(), "replay", "broker-killed", "--out", folder, *flags]
                 self.assertEqual(f"{result}\n", subprocess.check_output(command, encoding="utf-8"))
+
+    def test_a_test_is_strict_and_tries_further_seeds(self):
+        cases = Path(__file__).parents[2] / "tests" / "defaults"
+        for name, word in [
+            ("split-outage", "Failed"),
+            ("one-seed", "Failed"),
+            ("unused-fault", "Incomplete"),
+        ]:
+            result = isrlab.replay(cases / f"{name}.toml")
+            self.assertFalse(result)
+            self.assertRegex(result.verdict, f"^{word}")
 
     def test_a_result_is_true_only_if_it_held(self):
         expect = [{"that": "brief", "holds": "unavailable_ms_max <= 7s"}]

@@ -29,7 +29,7 @@ Exit codes:
   1  a guarantee has a ✗, or a default search does not give its stored result
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
-     property was never tested; with --strict, anything was never tested
+     property was never tested; in a test, anything was never tested
   4  nothing was checked
   5  two searches disagree, which is a bug in isrlab";
 
@@ -66,7 +66,7 @@ pub(crate) struct SearchOptions {
     /// Stop everything after this time, such as 90s or 5m
     #[arg(long, value_name = "DURATION")]
     pub timeout: Option<SimDuration>,
-    /// Exit with 1 on a loss that the settings allow, and with 3 if no search takes some action or tests some property
+    /// Make the check a test, as --rule, --invariants and --require do. A test exits with 1 on a loss that the settings allow, and with 3 if no search takes some action or tests some property
     #[arg(long, help_heading = "Exit code")]
     pub strict: bool,
     #[command(flatten)]

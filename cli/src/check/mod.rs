@@ -272,7 +272,7 @@ fn trial_command(values: &ParameterValues) -> Option<String> {
             command += &format!(" --profile {version}+{name}");
         }
     }
-    Some(command + " --strict")
+    Some(command)
 }
 
 /// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.

@@ -23,6 +23,7 @@ pub struct ModelCheck {
 
 /// The results of a [`ModelCheck`].
 #[derive(Clone, Debug)]
+#[must_use = "a violated property is not an error, so check the `outcome`"]
 #[non_exhaustive]
 pub struct ModelResults {
     /// The worst outcome of the checks. A search that reached a limit does not pass.
@@ -67,7 +68,8 @@ impl ModelCheck {
         self
     }
 
-    /// Makes a loss that the settings allow fail, and an untested action or property incomplete.
+    /// Makes it a test, as your own rule or formula or [`require`](Self::require) does. A loss that the settings allow
+    /// then fails, and an untested action or property makes the results incomplete.
     pub fn strict(mut self) -> Self {
         self.request.strict = true;
         self

@@ -4,14 +4,26 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use isrlab_runner::{Check, CheckTotal, Control, Outcome, Plan, RunRecord};
+use isrlab_reports::human::counted;
+use isrlab_runner::{
+    Budget, Check, CheckTotal, Control, Outcome, Plan, PlanResults, RunRecord, SeedTrial, TrialEnd,
+};
 use isrlab_scenarios::similar_metrics;
 use isrlab_sim::summary::metric::{METRICS, MetricUnit, MetricValue};
 
 use super::error::Error;
 
 /// The results of a replay or a sweep. All runs are kept in memory.
+///
+/// A failed check is no [`Error`], so the compiler warns if nothing reads the results:
+///
+/// ```compile_fail
+/// #![deny(unused_must_use)]
+/// isrlab::Scenario::load("follower-pause")?.replay()?;
+/// # Ok::<(), isrlab::Error>(())
+/// ```
 #[derive(Clone, Debug, PartialEq)]
+#[must_use = "a failed check is not an error, so check the `outcome`"]
 #[non_exhaustive]
 pub struct Results {
     /// The worst outcome of the checks. It decides the command's exit code.
@@ -20,20 +32,35 @@ pub struct Results {
     pub checks: Vec<CheckTotal>,
     /// All runs, in this order: seeds vary fastest, then profiles, and then the last varied key.
     pub runs: Vec<Run>,
-    /// Warnings about changes that have no effect, or a surprising one.
+    /// Warnings about changes that have no effect or a surprising one, and about seeds that did not run.
     pub notes: Vec<String>,
 }
 
 impl Results {
-    /// Adds up the finished runs of `plan`, explains their failures, and appends the scenario's notes to `notes`.
+    /// Adds up the finished runs of `plan`, tries its further seeds, and explains the failures. Appends the scenario's notes to `notes`.
     pub(crate) fn new(
         plan: &Plan,
         records: Vec<RunRecord>,
         mut notes: Vec<String>,
     ) -> Result<Self, Error> {
+        let budget = &mut Budget::new(plan.threads, Control::default());
+        let trial = SeedTrial::run(plan, records.iter().cloned().map(Ok), budget)?;
+        let (shown, records) = match &trial {
+            Some(trial) => (&trial.shown_plan(plan), trial.shown_runs().to_vec()),
+            None => (plan, records),
+        };
+        if let Some(trial) = trial
+            .as_ref()
+            .filter(|trial| trial.end == TrialEnd::OutOfBudget)
+        {
+            notes.push(format!(
+                "only {} ran, because these runs are large; Scenario::seeds runs more",
+                counted(trial.seeds.count, "seed")
+            ));
+        }
         let Ok(mut totals) =
-            isrlab_runner::PlanResults::of::<Infallible>(plan, records.iter().cloned().map(Ok));
-        totals.explain(Control::default())?;
+            PlanResults::of_trial::<Infallible>(shown, trial, records.iter().cloned().map(Ok));
+        totals.explain(budget)?;
 
         let cell = |number| totals.cell(number).expect("the cell has a run");
         let run = |record: RunRecord| Run {

@@ -132,7 +132,7 @@ impl Scenario {
         self
     }
 
-    /// Sets the number of consecutive seeds; at least 1. The default is 1. In a sweep it is the
+    /// Sets the number of consecutive seeds; at least 1. [`replay`](Self::replay) has the default. In a sweep it is the
     /// scenario's, or 20 if it has expectations.
     pub fn seeds(mut self, count: u64) -> Self {
         self.seeds = Some(count);
@@ -145,7 +145,8 @@ impl Scenario {
         self
     }
 
-    /// Makes a loss that the settings allow fail, and an untested expectation, fault or setting incomplete.
+    /// Makes it a test, as an expectation, an invariant or [`require`](Self::require) does. A loss that the settings
+    /// allow then fails, and an untested expectation, fault or setting makes the results incomplete.
     pub fn strict(mut self) -> Self {
         self.strict = true;
         self
@@ -166,11 +167,17 @@ impl Scenario {
 
     /// Runs each profile with each seed, like `isrlab replay`.
     ///
+    /// Without [`seeds`](Self::seeds) or the key `seed`, your own test tries 20 seeds until one fails. All of them decide
+    /// the outcome, but [`Results::runs`] has only the seed that failed, or else the first.
+    ///
     /// # Errors
     /// If an option has a mistake, or a run overloads the simulator.
     pub fn replay(&self) -> Result<Results, Error> {
         let (plan, notes) = self.plan()?;
-        run_all(&plan, notes)
+        match self.seeds {
+            Some(_) => run_all(&plan, notes),
+            None => run_all(&plan.with_further_seeds(), notes),
+        }
     }
 
     /// Runs all combinations of values, like `isrlab sweep`. Each of `vary` is a list such as

@@ -424,7 +424,7 @@ fn no_remedy_replaces_a_client() {
 #[test]
 fn without_a_remedy_the_change_that_helped_most_is_named() {
     // A few seeds exceed the limit with the default too.
-    replay("cause-unnamed.toml")
+    replay("cause-unnamed.toml --allow not-simulated.controller-loss")
         .code(1)
         .out_has("tried broker.session.timeout.ms=9s (the default) instead of 30s")
         .out_has("that changed the median from 3")
@@ -432,7 +432,7 @@ fn without_a_remedy_the_change_that_helped_most_is_named() {
         .out_lacks(" try ");
 
     // Both timeouts must change, so each alone gains almost nothing.
-    replay("two-causes.toml")
+    replay("two-causes.toml --allow not-simulated.controller-loss")
         .code(1)
         .out_lacks(" tried ")
         .out_lacks(" try ");

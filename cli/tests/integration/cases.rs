@@ -36,7 +36,9 @@ pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
     );
     let agree = matches!(
         all,
-        (0, "Passed", false, false) | (1, "Failed", true, _) | (3 | 4, "Incomplete", false, true)
+        (0, "Passed" | "Done", false, false)
+            | (1, "Failed", true, _)
+            | (3 | 4, "Incomplete", false, true)
     ) && junit.contains(&format!("name=\"verdict\" value=\"{word}"));
     assert!(agree, "{all:?}\n{}", got.shown());
     Got {

@@ -202,7 +202,8 @@ fn assert_offer_works(lab: &Lab, command: &str, options: &str) -> Got {
 fn a_bug_that_fails_an_expectation_is_offered_as_a_fix_and_cannot_be_allowed() {
     let lab = lab();
     // The bug strikes with seed 5, but not with seed 4.
-    let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files --allow KAFKA-14359";
+    let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files --allow KAFKA-14359 \
+                --allow not-simulated.controller-loss";
     assert_offer_works(&lab, sweep, "--set fixed=KAFKA-14359").out_has(
         "its bug KAFKA-14359 (docs/findings/kafka-14359.md): the check held when seed 5 was",
     );
@@ -242,7 +243,7 @@ fn a_bug_that_did_not_occur_is_neither_named_nor_allowed() {
 
 #[test]
 fn a_fix_includes_the_fixes_that_it_builds_on() {
-    let replay = "isrlab replay allow-7395.toml --no-files";
+    let replay = "isrlab replay allow-7395.toml --no-files --allow fault.late --allow producers";
     assert_offer_works(&lab(), replay, "--set fixed=KAFKA-7395")
         .out_has("why KAFKA-7395.")
         .out_lacks("KAFKA-6361");
@@ -355,8 +356,7 @@ fn an_expectation_that_only_runs_with_allowed_violations_have_is_not_tested() {
     lab.write("mine.toml", lab.read("mine.toml") + never);
 
     let search = "isrlab fuzz mine.toml --seeds 1 --no-shrink --no-files --allow never";
-    lab.run_line(search).code(0);
-    lab.run_line(&format!("{search} --strict"))
+    lab.run_line(search)
         .code(3)
         .out_has("the run has a violation that you allow");
 }

@@ -178,7 +178,7 @@ fn an_own_rule_mixes_with_a_built_in_one() {
     );
     Lab::new()
         .run_line(&line)
-        .code(0)
+        .code(3)
         .out_has("✓ 10 s ✓ 22.5 s")
         .out_has("For rejoin-wait: The model has no controller");
 }
@@ -189,11 +189,11 @@ fn the_summary_says_what_the_model_leaves_out() {
     let line = format!("{PATIENT} {ESTABLISHED} {AT_10_S} --rule rejoin-wait --set rule.wait=5s");
     let lab = Lab::new();
     lab.run_line(&line)
-        .code(0)
+        .code(3)
         .out_has("Bounds: any number of followers")
         .out_lacks("Warning");
     lab.run_line(&format!("{line} --lag 2"))
-        .code(0)
+        .code(3)
         .out_has("Warning: at --lag 2 no event happens at");
 }
 
@@ -337,7 +337,9 @@ fn a_rule_runs_on_top_of_the_profile() {
     lab.write("same.toml", "joins = 'base'");
     let line =
         format!("{PATIENT} --rule same.toml --lag 2 --start established --behaviour diligent");
-    lab.run_line(&line).code(0);
+    lab.run_line(&line)
+        .code(3)
+        .out_has("No tested guarantee is violated");
     lab.run_line(&format!("{line} --profile pre-4485 --save run.toml"))
         .code(1);
     lab.run_line("isrlab replay run.toml --no-files")
@@ -384,8 +386,9 @@ fn a_version_has_its_own_rule_and_lag_time() {
     for (options, code, failed) in [
         ("kafka-4.4", 1, "leaves-soon"),
         ("kafka-4.4 --rule equal-leo", 1, "leaves-soon"),
-        ("kafka-4.4 --set replica.lag.time.max.ms=10s", 0, ""),
-        ("kafka-2.1", 0, ""),
+        // Nothing fails, but these options leave the guarantees about elections untested.
+        ("kafka-4.4 --set replica.lag.time.max.ms=10s", 3, ""),
+        ("kafka-2.1", 3, ""),
     ] {
         let options = format!(
             "--start established --behaviour any --invariants soon.toml --profile {options}"
@@ -402,28 +405,24 @@ fn a_version_has_its_own_rule_and_lag_time() {
 fn a_comparison_with_one_value_is_not_tested() {
     let lab = Lab::new();
     let line = format!("{PATIENT} --followers 1 --lag 2 --rule");
-    for (rule, strict, code, named) in [
+    for (rule, named) in [
         (
             "high.watermark.waits = 'base && isr_size <= 3'",
-            "",
-            0,
             "\"isr_size <= 3\" in high.watermark.waits of mine (always true)",
         ),
         (
             "joins = 'base || limit > 1'\nparameters.limit = 0",
-            "--strict",
-            3,
             "\"limit > 1\" in joins of mine (always false)",
         ),
     ] {
         lab.write("mine.toml", rule);
 
-        lab.run_line(&format!("{line} mine.toml {strict}"))
-            .code(code)
+        lab.run_line(&format!("{line} mine.toml"))
+            .code(3)
             .out_has(named);
     }
     // Some of its comparisons are false only after an election, or with a slow follower.
-    lab.run_line(&format!("{line} equal-leo --strict")).code(0);
+    lab.run_line(&format!("{line} equal-leo")).code(0);
 }
 
 #[test]

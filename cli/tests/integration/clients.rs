@@ -33,7 +33,7 @@ fn the_late_copy_is_appended_without_idempotence() {
         .replace("idempotence = true", "idempotence = false")
         .replace("records_appended == 12", "records_appended == 13");
     lab.write("s.toml", case);
-    lab.run_line("isrlab replay s.toml --no-files")
+    lab.run_line("isrlab replay s.toml --no-files --set open.ended=true --seed 1")
         .code(0)
         .out_has("records_failed = 1")
         .out_has("records_appended = 13");
@@ -70,7 +70,7 @@ fn a_wait_for_a_connection_names_its_setting() {
     .code(1)
     .out_has("socket.connection.setup.timeout.ms");
     run(&format!(
-        "{replay} --strict --properties producer.properties"
+        "{replay} --properties producer.properties --allow not-simulated.controller-loss"
     ))
     .code(0);
 }

@@ -24,7 +24,7 @@ fn each_command_runs() {
             "2 combinations",
         ),
         ("trace small.toml --to 100ms", "Fetch"),
-        ("fuzz small.toml --seeds 2 --no-files", "2 random runs"),
+        ("fuzz --seeds 2 --no-files --allow all", "2 random runs"),
         ("shrink failing.toml", "records_appended"),
         (
             "check isr --followers 1 --lag 2 --start established --profile post-4485",

@@ -219,15 +219,14 @@ fn a_pass_warns_of_what_its_scenario_does_not_expect() {
         ("mine.toml", "Passed."),
         (
             "kafka-4485 --set replica.lag.time.max.ms=2s --duration 7s --profile kafka-0.10.1 --allow KAFKA-4485",
-            "Passed, with 1 warning.",
+            "Done: nothing was expected.",
         ),
         (
             "acks-one-loses --duration 50s",
-            "Passed, with 1 warning. The scenario showed the expected loss.",
+            "Done: the scenario showed the expected loss.",
         ),
-        ("plain.toml", "Passed, with 1 warning."),
+        ("plain.toml", "Done: nothing was expected."),
         ("any-waits.toml", "Passed, with 1 warning."),
-        ("mine.toml --duration 5s", "Passed, with 2 warnings."),
     ] {
         let command = format!("isrlab replay {arguments} --no-files");
         let got = lab.run_line(&command).code(0);

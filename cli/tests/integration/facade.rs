@@ -6,8 +6,10 @@ use isrlab::event::{Event, Interest, NoObserver, Observer, SimDuration, SimTime}
 use isrlab::model::{Checker, Model, Property};
 use isrlab::rule::IsrRule;
 use isrlab::{Error, ModelCheck, Results, Scenario};
+use isrlab_reports::ci::check_json;
+use isrlab_runner::CheckTotal;
 use isrlab_sim::summary::METRICS;
-use serde_json::json;
+use serde_json::Value;
 
 use crate::common::Lab;
 
@@ -21,11 +23,15 @@ fn assert_refused<T>(result: Result<T, Error>, wanted: &str) {
     assert!(message.contains(wanted), "{message}");
 }
 
+fn as_json(checks: &[CheckTotal]) -> Value {
+    checks.iter().map(check_json).collect()
+}
+
 fn assert_same(results: &Results, command: &str) {
     let lab = Lab::new();
     let got = lab.run_line(&format!("{command} --format json --out out"));
     let got = got.code(results.outcome.exit_code() as i32);
-    assert_eq!(got.json()["checks"], json!(results.checks));
+    assert_eq!(got.json()["checks"], as_json(&results.checks));
     let rows = lab.rows("out/summary.csv");
     assert_eq!(rows.len(), results.runs.len());
     for (row, run) in rows.iter().zip(&results.runs) {
@@ -99,7 +105,7 @@ fn a_model_check_equals_the_command() {
     let results = check.run().unwrap();
     assert_eq!(results.outcome.exit_code() as i32, 1);
     let got = Lab::new().run_line(&line).code(1);
-    assert_eq!(got.json()["checks"], json!(results.checks));
+    assert_eq!(got.json()["checks"], as_json(&results.checks));
 }
 
 #[test]

@@ -198,7 +198,7 @@ fn the_voters_come_from_a_users_files() {
         )
     };
     replay("combined.properties")
-        .code(0)
+        .code(3)
         .out_has("There was no controller, because the voters had no majority");
     for (text, note) in [
         (
@@ -236,7 +236,7 @@ fn a_quorum_that_is_not_the_users_is_reported() {
         .code(3)
         .err_has("differ in their number");
     replay("--properties combined.properties").err_has("replace these voters");
-    replay("--set fault.crash-1.kind=disk-loss").out_has("the loss of a voter's metadata");
+    replay("--set fault.crash-1.kind=disk-loss").out_has("the loss of the cluster's metadata");
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn an_election_without_a_partition_affects_the_whole_topic() {
              expect = [{{ that = 'leaders return', holds = 'leader_changes == {changes}' }}]"
         );
         lab.write("s.toml", scenario);
-        lab.run_line("isrlab replay s.toml --strict --no-files")
+        lab.run_line("isrlab replay s.toml --seed 1 --no-files")
             .code(0);
     }
 }

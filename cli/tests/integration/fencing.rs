@@ -9,7 +9,7 @@ const PROFILES: &str = "--profile kafka-2.8 --profile kafka-3.9 --profile kafka-
 fn require_fencing(faults: &[&str], options: &str) -> Got {
     let lab = Lab::new();
     let cluster = "title = 't'\nduration = '90s'\nbrokers = 5\ncompare = 'kafka-4.4'\n\
-                   topic = [{ name = 'a', replicas = [1, 2, 3] }]\nproducer = [{ name = 'p', rate = '2/s' }]";
+                   topic = [{ name = 'a', replicas = [1, 2, 3] }]\nproducer = [{ name = 'p', rate = '2/s', acks = 'all' }]";
     let tables: Vec<_> = faults.iter().map(|keys| format!("{{ {keys} }}")).collect();
     lab.write(
         "s.toml",

@@ -93,7 +93,23 @@ fn a_request_that_no_controller_answers_is_no_refused_change() {
 
 #[test]
 fn a_throttled_move_names_the_lists_of_kafkas_tool() {
-    let got = run("replay small-move.toml --verbose --no-files").out_has("time to resync 12.08 s");
+    let lab = lab();
+    let cluster = lab.read("small-move.toml");
+    let replay = |limit: &str, options: &str| {
+        let expect = format!("expect = [{{ that = 'e', holds = 'recovery_ms <= {limit}' }}]");
+        lab.write("s.toml", format!("{cluster}{expect}"));
+        let got = lab.run_line(&format!(
+            "isrlab replay s.toml --seed 1 --verbose --no-files{options}"
+        ));
+        Got {
+            out: unwrapped(&got.out),
+            ..got
+        }
+    };
+    replay("30s", "")
+        .code(0)
+        .out_lacks("kafka-reassign-partitions");
+    let got = replay("15s", "").code(3).out_has("time to resync 12.08 s");
 
     let mut options = String::new();
     for side in ["leader", "follower"] {
@@ -102,34 +118,32 @@ fn a_throttled_move_names_the_lists_of_kafkas_tool() {
         let (list, _) = rest.split_once('"').unwrap();
         options += &format!(" --set topic.orders.{key}={list}");
     }
-    let listed = run(&format!(
-        "replay small-move.toml --verbose --no-files{options}"
-    ))
-    .out_has("time to resync 20.");
+    let listed = replay("15s", &options)
+        .code(1)
+        .out_has("time to resync 20.");
     assert!(!listed.out.contains("kafka-reassign-partitions"));
 }
 
 #[test]
 fn the_lists_of_kafkas_tool_cover_every_moved_partition() {
     let replay = "replay two-moves.toml --no-files";
-    let lists = "give the topic orders leader.replication.throttled.replicas = \"0:1,0:2,1:1,1:2\" and \
+    let lists = "giving the topic orders leader.replication.throttled.replicas = \"0:1,0:2,1:1,1:2\" and \
         follower.replication.throttled.replicas = \"0:3,1:3\", and the topic clicks \
-        leader.replication.throttled.replicas = \"0:2\" and follower.replication.throttled.replicas = \"0:3\".";
-    run(replay)
-        .out_has("Here all replicas are throttled")
-        .out_has(lists);
+        leader.replication.throttled.replicas = \"0:2\" and follower.replication.throttled.replicas = \"0:3\"";
 
     // No list of leaders has broker 1, which leads orders-1. The followers are all listed, but have no rate.
     let followers = "--set topic.orders.follower.replication.throttled.replicas=0:3,1:3";
     for leaders in ["0:1,0:2", "0:1,0:2,1:2", "0:1,0:2,1:3"] {
         let list = format!("--set topic.orders.leader.replication.throttled.replicas={leaders}");
         run(&format!("{replay} {list} {followers}"))
-            .out_has("Here orders-1 can move without a throttle")
+            .code(3)
             .out_has(lists);
     }
 
-    run(&format!("{replay} --set topic.clicks.partitions=11"))
-        .out_has("the current replicas of all its moved partitions");
+    run(&format!(
+        "{replay} {followers} --set topic.orders.leader.replication.throttled.replicas=0:1 --set topic.clicks.partitions=11"
+    ))
+    .out_has("the current replicas of all its moved partitions");
 }
 
 #[test]
@@ -251,7 +265,7 @@ fn the_time_between_two_samples_of_a_long_run_is_no_stall() {
 }
 
 #[test]
-fn an_outage_that_expired_records_split_does_not_pass_its_limit() {
+fn records_that_expire_together_do_not_split_an_outage() {
     // Writes wait for 10 s, but the first records expire together after 8 s.
     let keys = "duration = '40s'
         brokers = 3
@@ -260,8 +274,8 @@ fn an_outage_that_expired_records_split_does_not_pass_its_limit() {
         fault = [{ name = 'f', kind = 'partition', from = 1, to = [2, 3, 'controller'], at = '6s', for = '15s' }]
         expect = [{ that = 'e', holds = 'unavailable_ms_max <= 9s' }]";
     replay_keys(keys, "--strict")
-        .code(3)
-        .out_has("the load missed a period");
+        .code(1)
+        .out_has("longest outage 13.11 s");
 }
 
 #[test]

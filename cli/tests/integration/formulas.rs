@@ -287,10 +287,7 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
     ] {
         let line = format!("isrlab check {options}");
         let warning = format!("Never tested: \"{part}\"");
-        lab.run_line(&line).code(0).out_has(&warning);
-        lab.run_line(&format!("{line} --strict"))
-            .code(3)
-            .out_has(&warning);
+        lab.run_line(&line).code(3).out_has(&warning);
     }
 
     lab.write(
@@ -299,7 +296,7 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
     );
     for (options, code) in [("", 3), ("--records 4", 1), ("--set rule.cap=1", 1)] {
         lab.run_line(&format!(
-            "isrlab check mirror-lag --rule cap.toml --condition no-fault --strict {options}"
+            "isrlab check mirror-lag --rule cap.toml --condition no-fault {options}"
         ))
         .code(code);
     }
@@ -357,13 +354,24 @@ fn a_lag_that_outgrows_the_new_records_is_not_monotone() {
         // Twice the backlog rises only if records arrive, but then by too much.
         for (factor, code) in [(1, 0), (2, 1)] {
             let options = format!("--rule '({lag}) * {factor}' --allow all --require monotone");
-            for command in [
-                format!("check {model} --condition no-fault"),
-                format!("replay {scenario} --duration 10s --no-files"),
-            ] {
-                let line = format!("isrlab {command} {options}");
-                Lab::new().run_line(&line).code(code);
-            }
+            let run = |command: String| Lab::new().run_line(&format!("isrlab {command} {options}"));
+            run(format!("check {model} --condition no-fault")).code(code);
+
+            // The short run ends before the scenario's faults, so only this check counts.
+            let got = run(format!(
+                "replay {scenario} --duration 10s --no-files --format json"
+            ))
+            .json();
+            let totals = got["checks"].as_array().unwrap().iter();
+            let outcomes: Vec<_> = totals
+                .filter(|total| total["check"]["name"] == "monotone")
+                .map(|total| total["outcome"].as_str().unwrap())
+                .collect();
+            assert!(
+                outcomes.contains(&["passed", "failed"][code as usize]),
+                "{outcomes:?}"
+            );
+            assert_eq!(got["exit_code"] == 1, code == 1);
         }
     }
 }
@@ -409,7 +417,8 @@ fn a_share_formula_reads_the_log_start_offset() {
     lab.run_line(&format!(
         "isrlab replay share-lag-moves-back {rule} --set sample.every=100ms --out o"
     ))
-    .code(0);
+    .code(3)
+    .out_has("not tested under kafka-4.1");
     let mut rows = lab.rows("o/lag.csv");
     rows.retain(|row| row["formula"] == "custom" && !row["reported_records"].is_empty());
     assert!(rows.iter().any(|row| row["log_start_offset"] == "13"));

@@ -133,7 +133,7 @@ fn the_classic_faults_show_progress_and_stop_at_the_budget() {
         .env("ISRLAB_FREQUENT_PROGRESS", "1");
     let got = command.args(search.split(' ')).output().unwrap();
     assert_eq!(got.status.code(), Some(3));
-    assert!(String::from_utf8_lossy(&got.stderr).contains("0 of 7 runs with classic faults"));
+    assert!(String::from_utf8_lossy(&got.stderr).contains("0 of 8 runs with classic faults"));
     assert!(String::from_utf8_lossy(&got.stdout).contains("the budget ended during"));
 }
 
@@ -147,7 +147,8 @@ fn sound_clusters_pass() {
         .out_has("so \"no outage lasts longer than 15 s\" does not apply.");
 
     let recovery = "expect = [{ that = 'heals', holds = 'recovery_ms <= 1h' }]";
-    let premise = "invariant = [{ name = 'i', premise = 'isr_size == 2', condition = 'hw >= 0' }]";
+    let premise =
+        "invariant = [{ name = 'i', premise = 'isr_size == 2', condition = 'hw <= leo' }]";
     for (duration, topic, producer, tables) in [
         (
             "60s",
@@ -180,25 +181,25 @@ fn more_time_does_not_pass_a_cluster_that_never_catches_up() {
 }
 
 #[test]
-fn an_allowed_loss_fails_only_with_strict() {
+fn an_allowed_loss_fails_unless_its_cause_is_allowed() {
     let lab = lab_with("[fuzz]\nkinds = \"partition\"\n");
     let search = "isrlab fuzz c.toml --seeds 2 --no-files --set producer.p.acks=1";
     lab.run_line(search)
-        .code(0)
+        .code(1)
         .out_has("5 runs: 3 with classic faults, and 2 with random ones")
-        .out_has("! acknowledged records were lost, which the settings allow (committed-is-kept)")
+        .out_has("✗ acknowledged records were lost (committed-is-kept)")
         .out_has("why acks=1 allows that.")
-        .out_has("--strict fails");
+        .out_has("A test fails on such a loss");
     let json = lab.run_line(&format!("{search} --format json")).json();
     let finding = serde_json::json!({
-        "kind": "allowed-loss", "property": "committed-is-kept", "cause": "acks=1", "outcome": "tolerated",
+        "kind": "allowed-loss", "property": "committed-is-kept", "cause": "acks=1", "outcome": "failed",
     });
     assert_eq!(json["findings"][0], finding);
-    lab.run_line(&format!("{search} --strict"))
+    lab.run_line(search)
         .code(1)
         .out_has("try producer.p.acks=all")
         .out_lacks("--allow acks=1");
-    lab.run_line(&format!("{search} --strict --allow acks=1"))
+    lab.run_line(&format!("{search} --allow acks=1"))
         .code(0)
         .out_has("! acknowledged records were lost, which is allowed by --allow");
 }
@@ -259,19 +260,9 @@ fn every_search_finds_the_loss_of_the_only_copy() {
 fn classic_faults_stay_within_the_limits_of_the_search() {
     let lab = lab_with("");
     for (options, gap) in [
-        ("", "your settings cannot survive it; --strict tries it"),
-        (
-            "--strict --set fuzz.kinds=partition",
-            "fuzz.kinds lacks disk-loss",
-        ),
-        (
-            "--strict --set fuzz.faults.max=1",
-            "fuzz.faults.max is too low",
-        ),
-        (
-            "--strict --set fuzz.length.max=5s",
-            "fuzz.length.max is too short",
-        ),
+        ("--set fuzz.kinds=partition", "fuzz.kinds lacks disk-loss"),
+        ("--set fuzz.faults.max=1", "fuzz.faults.max is too low"),
+        ("--set fuzz.length.max=5s", "fuzz.length.max is too short"),
     ] {
         let search = format!("isrlab fuzz c.toml --no-files --seeds 1 --format json {options}");
         let result = &lab.run_line(&search).json()["search"]["classics"][5];
@@ -471,7 +462,7 @@ fn a_heavy_load_is_named() {
 fn the_header_names_a_few_profiles() {
     lab_with("")
         .run_line("isrlab fuzz c.toml --seeds 1 --no-files --profile kafka-3.9 --profile kafka-4.4")
-        .out_has("kafka-3.9 and kafka-4.4, 16 runs");
+        .out_has("kafka-3.9 and kafka-4.4, 18 runs");
 }
 
 #[test]
@@ -567,7 +558,7 @@ fn junit_has_a_case_for_each_expectation() {
     ] {
         let name = format!("name=\"{name}\"");
         let cases = junit.split("<testcase").filter(|case| case.contains(&name));
-        let outcomes = cases.map(|case| (case.contains("<skipped"), case.contains("<failure")));
+        let outcomes = cases.map(|case| (case.contains("<error"), case.contains("<failure")));
         assert_eq!(
             outcomes.into_iter().collect::<Vec<_>>(),
             [wanted],

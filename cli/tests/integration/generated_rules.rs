@@ -251,12 +251,10 @@ fn the_simulations_notice_harmful_rules() {
 fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
     let lab = lab();
     lab.write("mine.toml", "joins = 'base && offset > previous_offset'");
-    lab.run_line(&format!(
-        "{CHECK} --rule mine.toml --followers 1 --lag 2 --strict"
-    ))
-    .code(0)
-    .out_has("isrlab sweep rule-trial --rule mine.toml --strict")
-    .out_has("isrlab fuzz --rule mine.toml");
+    lab.run_line(&format!("{CHECK} --rule mine.toml --followers 1 --lag 2"))
+        .code(0)
+        .out_has("isrlab sweep rule-trial --rule mine.toml")
+        .out_has("isrlab fuzz --rule mine.toml");
 
     let found = harms(&lab, Trial::Fuzz(8));
     assert!(

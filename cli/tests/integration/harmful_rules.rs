@@ -278,9 +278,8 @@ fn a_delay_that_needs_a_rate_of_appends_is_not_green() {
     lab.write("mine.toml", "joins = 'base && lag <= 1000'");
     let line = format!("{CHECK} --rule mine.toml {STOPS} --lag 2");
     lab.run_line(&line)
-        .code(0)
+        .code(3)
         .out_has("Not confirmed: mine may violate commits-resume")
-        .out_has("Passed, with ")
         .out_has("a stalled producer stops appending")
         .out_has("? 20 s from 50 records/s")
         .out_lacks("--property commits-resume");
@@ -313,7 +312,7 @@ fn invariants_test_the_liveness_that_fuzzing_does_not_decide() {
         );
         let line = format!(
             "isrlab replay {scenario}.run.toml --profile kafka-4.4 --invariants live.toml --require live \
-             --set producer.p.rate=20/s --duration 80s --no-files"
+             --set producer.p.rate=20/s --duration 80s --seed 1 --set open.ended=true --no-files"
         );
         lab.run_line(&line).code(0);
         lab.run_line(&format!("{line} --rule {rule}.toml"))
@@ -401,7 +400,8 @@ fn an_old_rule_only_warns_of_kafka_7128() {
 
     let own_rule = format!("--rule joins-at-hw.toml {election}");
     check(&format!("--profile post-4485 {own_rule}"))
-        .code(0)
+        .code(3)
+        .out_has("Never tested")
         .out_has("! bug KAFKA-7128");
     check(&format!("--profile epoch-start {own_rule}"))
         .code(1)
@@ -569,7 +569,7 @@ fn a_rule_that_evicts_healthy_followers_tolerates_less_than_kafka() {
     let line = format!(
         "{CHECK} --rule evicts-in-burst.toml --followers 1 --start established --allow commits-resume --format json"
     );
-    let output = lab().run_line(&line).code(0).json();
+    let output = lab().run_line(&line).code(3).json();
     assert_eq!(entry(&output, "tolerates")["detail"], "3.75 s");
 }
 

@@ -65,7 +65,7 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
 }
 
 #[test]
-fn an_untested_invariant_fails_only_with_strict() {
+fn an_untested_invariant_is_incomplete() {
     for (keys, message) in [
         (
             "premise = 'faults > 1'",
@@ -78,11 +78,9 @@ fn an_untested_invariant_fails_only_with_strict() {
             keys,
         ]);
         lab.run_line("isrlab replay s.toml --no-files")
-            .code(0)
+            .code(3)
             .out_has(message);
-        lab.run_line("isrlab replay s.toml --strict --no-files")
-            .code(3);
-        lab.run_line("isrlab sweep s.toml --seeds 2 --strict --no-files")
+        lab.run_line("isrlab sweep s.toml --seeds 2 --no-files")
             .code(3)
             .out_has(message);
     }

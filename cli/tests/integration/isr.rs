@@ -69,7 +69,8 @@ fn only_a_stall_under_the_premise_counts_and_no_other_outage_hides_it() {
         ("time < 30s", 0),
         ("time > 40s && time < 80s", 0),
         ("time > 30s && time < 80s", 1),
-        ("writable", 0),
+        // This invariant cannot fail.
+        ("writable", 3),
     ] {
         let text = lab
             .read("cut-follower.toml")
@@ -135,7 +136,7 @@ fn a_parameter_without_its_unit_is_an_error_of_the_override() {
 fn a_longer_request_timeout_lets_a_slow_fetch_finish() {
     let run = |timeout| run(&format!("replay fetch-times-out.toml --set {timeout}"));
     run("request.timeout.ms=39s")
-        .code(0)
+        .code(3)
         .out_has("the new replica never joins: isr_expands = 0");
     run("request.timeout.ms=41s")
         .code(1)

@@ -75,7 +75,9 @@ fn monotone_is_tested_under_a_steady_load() {
 
     // This run ends before the crash.
     run("replay mirror-under-load.toml --duration 40s --require monotone --require rise-is-real")
-        .code(0)
+        .code(3)
+        .out_has("the fault \"f\" never happened")
+        .out_lacks("monotone was")
         .out_has("never rose (monotone)");
 }
 

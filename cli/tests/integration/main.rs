@@ -17,6 +17,7 @@ mod commands;
 mod common;
 mod counterexample;
 mod default_output;
+mod default_verdicts;
 mod exit_bad_input;
 mod exit_held;
 mod exit_violated;

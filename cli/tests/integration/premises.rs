@@ -55,7 +55,7 @@ fn a_dead_last_member_is_not_in_sync() {
 #[test]
 fn a_fault_that_never_ends_and_harms_nothing_has_no_recovery_time() {
     run("replay decommission.toml")
-        .code(0)
+        .code(3)
         .out_has("recovery_after_faults_ms >= 0 ms (broker 4 never returns)");
 }
 

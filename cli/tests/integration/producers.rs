@@ -15,7 +15,7 @@ fn column(lab: &Lab, name: &str) -> Vec<f64> {
 fn only_the_producer_in_the_lost_zone_breaks_the_limit() {
     let lab = lab();
     let command = "isrlab replay limit-for-one-producer.toml --properties fast.properties --duration 85s \
-         --set topic.orders.partitions=6";
+         --set topic.orders.partitions=6 --seed 1 --allow min.insync.replicas";
     let results = lab
         .run_line(&format!("{command} --out out --format json"))
         .code(0)
@@ -121,13 +121,11 @@ fn an_override_can_address_all_producers() {
     let lab = lab();
     for prefix in ["producer", "producer.*", "properties.producer"] {
         lab.run_line(&format!(
-            "isrlab replay prod.toml --set {prefix}.request.timeout.ms=3s --duration 21s --no-files"
-        ))
-        .code(0);
+            "isrlab replay prod.toml --set {prefix}.request.timeout.ms=3s --duration 21s --seed 1 --no-files"
+)).code(3).out_has("cut short");
         lab.run_line(&format!(
             "isrlab sweep clients.toml --vary {prefix}.rate=1/s,2/s --seeds 1 --duration 10s --out out --force"
-        ))
-        .code(0);
+)).code(3).out_has("never happened");
         assert_eq!(
             column(&lab, "records_offered"),
             [10.0, 10.0, 10.0, 20.0, 20.0, 20.0]

@@ -80,7 +80,7 @@ fn a_file_with_prefixes_has_one_note_and_is_named() {
             .replace("partitions = 24", "partitions = 3"),
     );
     let got = lab
-        .run_line("isrlab replay prod.toml --properties fast.properties --out r")
+        .run_line("isrlab replay prod.toml --properties fast.properties --allow min.insync.replicas --out r")
         .code(0);
     assert!(
         lab.read("r/report.html")

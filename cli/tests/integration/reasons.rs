@@ -16,7 +16,7 @@ fn replay_fast(args: &str, code: i32) -> (String, String) {
     let got = lab
         .run_line(&format!(
             "isrlab replay {args} --properties fast.properties --duration 85s \
-             --set topic.orders.partitions=6 --out o"
+             --set topic.orders.partitions=6 --seed 1 --allow min.insync.replicas --out o"
         ))
         .code(code);
     (
@@ -54,8 +54,8 @@ fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
 
 #[test]
 fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
-    let replay =
-        "isrlab replay two-zones.toml --properties fast.properties --duration 85s --no-files";
+    let replay = "isrlab replay two-zones.toml --properties fast.properties --duration 85s --no-files \
+        --seed 1 --allow min.insync.replicas";
     lab()
         .run_line(replay)
         .code(1)

@@ -122,7 +122,7 @@ fn each_profile_must_test_a_required_property() {
     for command in [
         "replay c.toml --no-files --require no-duplicates",
         "fuzz c.toml --no-files --seeds 4 --no-shrink --require no-duplicates",
-        "check cluster --fencings 1 --require fenced-not-in-isr",
+        "check cluster --fencings 1 --require fenced-not-in-isr  --property fenced-not-in-isr",
     ] {
         let run = |options| run_in(&lab("'all'"), &format!("{command} {options}"));
         run("--profile kafka-4.4").code(0);

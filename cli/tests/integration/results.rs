@@ -27,13 +27,12 @@ fn replays_have_the_stored_form() {
     assert_stored(
         "replay.txt",
         &[
-            ("replay mine.toml --seeds 3 --strict", 0),
+            ("replay mine.toml --seeds 3", 0),
             (
                 "replay mine.toml --set broker.session.timeout.ms=18s --seeds 3 --no-files",
                 1,
             ),
-            ("replay mine.toml --duration 12s --strict --no-files", 3),
-            ("replay mine.toml --duration 12s --no-files", 0),
+            ("replay mine.toml --duration 12s --no-files", 3),
             ("replay behind-sum.toml --duration 50s --no-files", 0),
             ("replay removed-replica-elected --no-files", 0),
             ("replay loss.toml --quiet --no-files", 0),
@@ -59,11 +58,14 @@ fn a_pass_hides_no_harm() {
         "harm.txt",
         &[
             (
-                "replay offline.toml --strict --no-files --allow fault.crash",
+                "replay offline.toml --strict --no-files --allow fault.crash --seed 1",
                 0,
             ),
             ("replay short-retention.toml --strict --no-files", 0),
-            ("replay two-sites.toml --strict --no-files", 0),
+            (
+                "replay two-sites.toml --strict --no-files --allow not-simulated.controller-loss",
+                0,
+            ),
             ("replay no-value.toml --strict --no-files", 0),
         ],
     );
@@ -114,7 +116,7 @@ fn a_run_waits_for_the_starting_broker_of_an_empty_partition() {
     let lab = Lab::new();
     lab.write("s.toml", scenario);
     run_in(&lab, "replay s.toml --no-files")
-        .code(0)
+        .code(3)
         .out_has("cut short");
 }
 
@@ -151,7 +153,12 @@ fn an_expectation_covers_a_missing_leader_or_unread_records() {
         let cluster = text.split("expect = ").next().unwrap();
         let expect = format!("expect = [{{ that = 'known', holds = '{holds}' }}]");
         lab.write("s.toml", format!("{cluster}{expect}"));
-        run_in(&lab, "replay s.toml --no-files")
+        let allow = if file == "offline.toml" {
+            "--allow fault.crash"
+        } else {
+            ""
+        };
+        run_in(&lab, &format!("replay s.toml --no-files --seed 1 {allow}"))
             .code(0)
             .out_lacks("To fail on that");
     }
@@ -192,7 +199,7 @@ fn a_search_counts_each_loss_once_and_never_as_a_pass() {
             ("fuzz one-disk.toml --strict --seeds 1 --no-shrink", 1),
             (
                 "fuzz mine.toml --set producer.acks=1 --seeds 1 --no-shrink",
-                0,
+                1,
             ),
         ],
     );
@@ -249,7 +256,10 @@ fn replay_with(conditions: &[&str], options: &str) -> Got {
         .iter()
         .map(|keys| format!("[[expect]]\nthat = 'fine'\n{keys}\n"));
     lab.write("s.toml", cluster.to_owned() + &tables.collect::<String>());
-    run_in(&lab, &format!("replay s.toml --no-files {options}"))
+    run_in(
+        &lab,
+        &format!("replay s.toml --seed 1 --no-files {options}"),
+    )
 }
 
 /// The longest outage is 8.698380357 s, and three replicas leave an ISR and return.
@@ -352,7 +362,7 @@ fn junit_has_each_warning_of_the_verdict() {
     let text = lab.read("mine.toml");
     lab.write("s.toml", text.split_once("expect = ").unwrap().0);
     lab.run_line("isrlab replay s.toml --no-files --junit j.xml")
-        .out_has("Passed, with 1 warning.");
+        .out_has("! a partition had an outage");
     assert!(
         lab.read("j.xml")
             .contains("no expectation covers unavailable_ms_max")
@@ -383,7 +393,8 @@ fn trouble_of_clients_is_a_warning_unless_a_tested_expectation_covers_it() {
         ("holds = 'unavailable_ms_max <= 15s'", failing, &[failed]),
         ("holds = 'records_failed <= 999'", failing, &[outage]),
     ] {
-        let got = replay_with(&[keys], options).code(0);
+        let is_tested = !keys.contains("given");
+        let got = replay_with(&[keys], options).code(if is_tested { 0 } else { 3 });
         for warning in [outage, failed] {
             let is_expected = warnings.contains(&warning);
             assert_eq!(
@@ -413,7 +424,7 @@ fn an_expectation_about_one_producer_does_not_cover_the_outage_of_another() {
          fault = [{ name = 'cut', kind = 'partition', from = ['far'], at = '2s', for = '3s' }]
          expect = [{ that = 'near is fine', of = 'producer near', holds = 'unavailable_ms_max <= 1s' }]",
     );
-    run_in(&lab, "replay s.toml --no-files")
+    run_in(&lab, "replay s.toml --no-files --allow producer.near")
         .code(0)
         .out_has("! a partition had an outage");
 }
@@ -425,7 +436,11 @@ fn dropped_expectations_get_only_a_note_unless_the_command_is_strict() {
     let got = run_in(&lab, replay)
         .code(0)
         .out_has("Note: this command changes the built-in");
-    assert!(got.out.ends_with("Passed."), "{}", got.shown());
+    assert!(
+        got.out.ends_with("Done: nothing was expected."),
+        "{}",
+        got.shown()
+    );
     run_in(&lab, &format!("{replay} --strict")).code(3);
 }
 
@@ -455,11 +470,11 @@ fn the_report_and_json_have_the_verdict_the_notes_and_all_digits() {
 }
 
 #[test]
-fn a_pass_with_warnings_has_a_yellow_banner() {
+fn a_result_with_warnings_has_a_yellow_banner() {
     let lab = Lab::with_files_of(FOLDER);
     lab.run_line("isrlab replay loss.toml --profile kafka-4.4 --out o")
         .code(0);
-    let banner = r#"<div class="verdict unsure"><p class="headline">Passed, with"#;
+    let banner = r#"<div class="verdict unsure"><p class="headline">Done"#;
     assert!(lab.read("o/report.html").contains(banner));
 }
 

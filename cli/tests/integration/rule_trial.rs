@@ -172,7 +172,7 @@ fn a_passed_check_names_the_trial_with_the_parameters_of_the_rule() {
     let options = "--set rule.periods=1 --set replica.lag.time.max.ms=20s --lag 2 --followers 1";
     lab.run_line(&format!("{CHECK} --rule mine.toml --profile kafka-3.9 {options}"))
         .code(0)
-        .out_has("isrlab sweep rule-trial --rule mine.toml --set rule.periods=1 --profile kafka-3.9 --profile kafka-3.9+mine --strict");
+        .out_has("isrlab sweep rule-trial --rule mine.toml --set rule.periods=1 --profile kafka-3.9 --profile kafka-3.9+mine");
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn a_rule_that_does_not_fit_one_default_lag_time_is_checked_at_the_other() {
     let line = format!("{CHECK} --rule check-thirds.toml --behaviour diligent {SMALL}");
     lab()
         .run_line(&line)
-        .code(0)
+        .code(3)
         .out_has("check-thirds at 30 s")
         .out_has("Not checked: check-thirds with a replica.lag.time.max.ms of 10 s");
 }
@@ -191,8 +191,10 @@ fn the_check_says_how_to_accept_a_rule_that_counts_records() {
     lab.write("mine.toml", "joins = 'base && (lag <= 2 || caught_up)'");
     let line = format!("{CHECK} --rule mine.toml --lag 2 --followers 1");
 
-    lab.run_line(&format!("{line} --strict"))
+    lab.run_line(&line)
         .code(3)
-        .out_has("run without --strict");
-    lab.run_line(&line).code(0).out_has("sweep rule-trial");
+        .out_has("add --allow commits-resume");
+    lab.run_line(&format!("{line} --allow commits-resume"))
+        .code(0)
+        .out_has("sweep rule-trial");
 }

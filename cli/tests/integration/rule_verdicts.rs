@@ -17,16 +17,16 @@ link.follower.latency = '20ms'
 fn a_rule_without_an_expectation_is_untested() {
     let line = "isrlab replay kafka-13091 --rule keeps-everyone.toml --no-files";
     let entry = "the profile kafka-3.1+keeps-everyone was not tested";
-    lab().run_line(line).code(0).out_has(&format!("! {entry}"));
+
     lab()
-        .run_line(&format!("{line} --strict"))
+        .run_line(line)
         .code(3)
         .out_has(&format!("? {entry}"))
-        .out_has("isrlab sweep rule-trial --rule FILE --strict");
+        .out_has("isrlab sweep rule-trial --rule FILE");
 }
 
 #[test]
-fn only_a_profile_that_the_command_adds_needs_an_expectation() {
+fn each_profile_of_a_test_needs_an_expectation() {
     let lab = Lab::new();
     let compare = "compare = ['kafka-4.4', 'kafka-3.9']";
     let expect =
@@ -41,7 +41,10 @@ fn only_a_profile_that_the_command_adds_needs_an_expectation() {
                 "isrlab {command} {words} --seeds 1 --strict --no-files"
             ))
         };
-        run("judged.toml").code(0);
+        run("judged.toml")
+            .code(3)
+            .out_has("? the profile kafka-3.9 was not tested");
+        run("judged.toml --profile kafka-4.4").code(0);
         run(&format!("unjudged.toml {added}")).code(0);
         run(&format!("judged.toml {added}"))
             .code(3)

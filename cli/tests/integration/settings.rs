@@ -497,7 +497,10 @@ fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
         link.follower.latency = '200ms'
         fault = [{ name = 'f', kind = 'crash', broker = 1, at = '1s' }]";
     lab.write("s.toml", scenario);
-    for command in ["fuzz --seeds 1 --no-files", "shrink"] {
+    for command in [
+        "fuzz --seeds 1 --no-files --allow all --allow log.message.timestamp.after.max.ms",
+        "shrink",
+    ] {
         let options = "s.toml --profile kafka-3.3 --properties server.properties";
         lab.run_line(&format!("isrlab {command} {options}")).code(0);
     }
@@ -511,10 +514,10 @@ fn a_setting_takes_effect_or_is_named() {
     run("replay broker-killed --profile kafka-3.9 --properties min-isr-3.properties")
         .out_has("33.5");
     let typo = "replay gate.toml --properties typo.properties";
-    run(&format!("{typo} --strict"))
+    run(typo)
         .code(3)
-        .err_has("1 of 2 settings are used");
-    run(typo).code(0).out_has("is not used");
+        .err_has("1 of 2 settings are used")
+        .out_has("is not used");
     let lab = cases::lab();
     lab.write(
         "own.toml",

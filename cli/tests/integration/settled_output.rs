@@ -22,9 +22,10 @@ fn a_stopped_follower_does_not_catch_up_when_its_leader_loses_power() {
     lab.write(CASE, lab.read(CASE) + invariant);
     run_in(
         &lab,
-        &format!("replay {CASE} --duration 45s --out o --allow all --require behind"),
+        &format!("replay {CASE} --duration 45s --out o --allow all --require behind --seed 1"),
     )
-    .code(0);
+    .code(3)
+    .out_lacks("✗");
     let lags: Vec<_> = lab
         .rows("o/timeline.csv")
         .iter()

@@ -1,5 +1,7 @@
 //! Runs settle, and one check says whether they were cut short.
 
+use std::collections::BTreeSet;
+
 use crate::cases::{lab, metric, run, run_in};
 use crate::common::Lab;
 
@@ -35,11 +37,11 @@ fn a_silent_broker_is_awaited_although_no_record_waits() {
 #[test]
 fn an_operation_takes_no_new_step() {
     let replay = "replay unfinished-roll.toml";
-    run(&format!("{replay} --strict"))
+    run(replay)
         .code(3)
         .out_has("the steps of \"f1\" did not finish");
-    run(replay).code(0).out_has(CUT_SHORT);
-    run(&format!("{replay} --strict --duration 400s")).code(1);
+
+    run(&format!("{replay} --duration 400s")).code(1);
 }
 
 #[test]
@@ -122,7 +124,7 @@ fn the_locks_of_a_share_group_have_time_to_expire() {
 #[test]
 fn an_allowed_invariant_excuses_only_the_change_that_violated_it() {
     run("replay allowed-invariant-before-shrink.toml --strict")
-        .code(3)
+        .code(1)
         .out_has(CUT_SHORT);
     run("replay two-dead.toml --strict --duration 12s --allow i1 --set topic.t.replicas=[1,2] --set min.insync.replicas=1").code(0);
 }
@@ -150,11 +152,6 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
             "90s",
         ),
         ("pause-at-end", "the fault \"f\" ends at 65.00 s", "70s"),
-        (
-            "fenced-after-load",
-            "brokers_fenced was still rising",
-            "75s",
-        ),
         ("late-until-end", "an outage of t-0 did not end", "90s"),
         (
             "slow-consumer",
@@ -267,18 +264,16 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
     let table = |condition: &str| format!("\n[[expect]]\nthat = 'x'\nholds = '{condition}'");
 
     // Without the options, every condition holds.
-    let tables: String = cases
-        .map(|(condition, ..)| table(condition))
-        .into_iter()
-        .collect();
+    let tables = BTreeSet::from(cases.map(|(condition, ..)| table(condition)));
+    let tables: String = tables.into_iter().collect();
     lab.write("s.toml", format!("{cluster}{tables}"));
-    run_in(&lab, "replay s.toml --strict --no-files").code(0);
+    run_in(&lab, "replay s.toml --seed 1 --no-files").code(0);
 
     for (condition, options, code) in cases {
         lab.write("s.toml", format!("{cluster}{}", table(condition)));
         run_in(
             &lab,
-            &format!("replay s.toml --strict --no-files {options}"),
+            &format!("replay s.toml --seed 1 --no-files {options}"),
         )
         .code(code);
     }
@@ -287,21 +282,23 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 #[test]
 fn a_cell_that_is_cut_short_does_not_pass() {
     run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
-        .code(0)
-        .out_has("! cut short 120 s")
-        .out_has("✓ passed")
-        .out_has("Passed, with 1 warning.");
+        .code(3)
+        .out_has("? cut short 120 s")
+        .out_has("✓ passed");
 }
 
 #[test]
-fn an_exact_count_does_not_pass_before_a_removal() {
+fn a_change_while_the_run_settles_breaks_a_limit_on_its_count() {
     let lab = lab();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 3'\n";
     lab.write("s.toml", lab.read("no-expectation.toml") + rest);
     run_in(&lab, "replay s.toml --strict --no-files")
-        .code(3)
-        .out_has("cut short");
+        .code(1)
+        .out_has("isr_shrinks = 6 (3 when the load ended)");
+    run("replay fenced-after-load.toml")
+        .code(1)
+        .out_has("brokers_fenced = 1 (0 when the load ended)");
 }
 
 #[test]

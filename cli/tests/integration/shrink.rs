@@ -123,7 +123,7 @@ fn the_result_is_plain_and_always_the_same() {
     let result = shrunk(NOISY);
     let (file, text) = (result.scenario.file(), result.scenario.source_text());
     assert_eq!(file.topics[0].replicas, [[1, 2]], "{text}");
-    assert_eq!((file.seed, &file.settings), (None, &None), "{text}");
+    assert_eq!((file.seed, &file.settings), (Some(1), &None), "{text}");
     assert!(file.links.is_empty() && file.consumers.is_empty(), "{text}");
     assert!(file.faults.len() <= 2, "{text}");
     for fault in &file.faults {

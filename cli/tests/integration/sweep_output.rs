@@ -107,7 +107,7 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
     let got = lab.run_line(
         "isrlab sweep s.toml --profile kafka-2.4 --profile kafka-4.4 --vary duration=8s,20s --seeds 1 --verbose --no-files",
     );
-    let table = "(isr_shrinks): duration profile 8 s 20 s kafka-2.4 ✗ 1 ✗ 1 kafka-4.4 ! 0 ✗ 1";
+    let table = "(isr_shrinks): duration profile 8 s 20 s kafka-2.4 ✗ 1 ✗ 1 kafka-4.4 ✗ 0 ✗ 1";
     assert!(
         unwrapped(&got.out.replace('─', "")).contains(table),
         "{}",
@@ -134,7 +134,8 @@ fn a_sweep_marks_the_passing_cells_and_draws_the_metric_of_the_expectation() {
     run_in(
         &lab,
         &format!(
-            "sweep zone-cut.toml {keys} {smaller} --set producer.app.acks=1 --seeds 2 --out o"
+            "sweep zone-cut.toml {keys} {smaller} --set producer.app.acks=1 --seeds 2 --out o \
+             --allow not-simulated.controller-loss"
         ),
     )
     .code(1)

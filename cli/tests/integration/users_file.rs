@@ -72,7 +72,7 @@ fn a_changed_built_in_scenario_says_that_it_dropped_its_expectations() {
             .out_has(
                 "Note: this command changes the built-in scenario, and so drops its expectations.",
             )
-            .out_has("Passed.");
+            .out_has("Done: nothing was expected.");
     }
     run_in(
         &lab,
@@ -95,15 +95,16 @@ fn an_untested_cell_is_not_called_a_pass() {
     let lab = expecting("records_lost == 0");
     lab.write("s.toml", lab.read("s.toml") + "under = 'post-4485'");
     let vary = "--no-files --seeds 1 --vary replica.lag.time.max.ms=7s,10s";
-    for (scenario, reason) in [
-        ("follower-pause", "drops its expectations"),
+    for (scenario, code, reason) in [
+        ("follower-pause", 0, "drops its expectations"),
         (
             "s.toml --profile kafka-4.4",
+            3,
             "not tested why no run uses post-4485",
         ),
     ] {
         run_in(&lab, &format!("sweep {scenario} {vary}"))
-            .code(0)
+            .code(code)
             .out_has(reason)
             .out_lacks("pass");
     }
@@ -145,7 +146,7 @@ fn a_pass_says_how_weak_it_is() {
         include_str!("../../../scenarios/tests/cases/verdicts/zone.toml"),
     );
     let sweep = "sweep zone.toml --seeds 10 --duration 60s --set topic.orders.partitions=6 \
-                 --set producer.app.rate=5/s --set broker.session.timeout.ms=6s \
+                 --allow not-simulated.controller-loss --set producer.app.rate=5/s --set broker.session.timeout.ms=6s \
                  --set producer.app.socket.connection.setup.timeout.ms=1s \
                  --set producer.app.socket.connection.setup.timeout.max.ms=1s \
                  --vary producer.app.request.timeout.ms=2s";

@@ -272,15 +272,9 @@ fn a_fault_that_never_happens_is_no_pass() {
     for command in [
         "sweep gate.toml --seeds 1 --duration 9s --vary min.insync.replicas=2,3",
         "replay gate.toml --duration 9s",
-        "sweep never.toml --seeds 2",
+        "sweep never.toml --seeds 2 --strict",
     ] {
-        run(&format!("{command} --strict"))
-            .code(3)
-            .out_has("never happened");
-        run(command)
-            .code(0)
-            .out_has("never happened")
-            .out_has("Passed, with ");
+        run(command).code(3).out_has("never happened");
     }
 }
 
@@ -305,12 +299,12 @@ fn an_invariant_can_limit_an_outage() {
 
 #[test]
 fn a_risk_from_a_known_bug_is_a_warning_unless_it_is_required() {
-    run("replay truncation-in-isr.toml --strict --allow fault.move")
+    run("replay truncation-in-isr.toml --seed 1 --allow fault.move")
         .code(0)
         .out_has("which is a known risk of that version (candidates-complete)")
         .out_has("broker 3 could be elected without the committed record 0 why KAFKA-1211.");
 
-    let required = "replay truncation-in-isr.toml --require candidates-complete";
+    let required = "replay truncation-in-isr.toml --allow fault.move --require candidates-complete";
     run(required).code(1);
     run(&format!("{required} --profile kafka-2.1")).code(0);
 }
@@ -324,8 +318,8 @@ fn a_risk_is_a_finding_of_a_search_unless_its_loss_is_allowed() {
          topic = [{ name = 't', replicas = [1, 2, 3] }]\n\
          producer = [{ name = 'app', acks = 'all', rate = '5/s' }]",
     );
-    let search =
-        "isrlab fuzz busy.toml --seeds 16 --set fuzz.kinds=shutdown --no-shrink --no-files";
+    let search = "isrlab fuzz busy.toml --seeds 16 --set fuzz.kinds=shutdown --no-shrink --no-files \
+        --set unclean.leader.election.enable=false";
 
     lab.run_line(search).code(1).out_has("candidates-complete");
     lab.run_line(&format!("{search} --allow committed-is-kept:KAFKA-1211"))
@@ -370,7 +364,7 @@ fn a_producer_that_causes_its_own_errors_leaves_recovers_untested() {
 
 #[test]
 fn a_partition_has_recovered_if_it_appends_the_batches_that_expire_in_their_producer() {
-    run("replay one-producer-times-out.toml --require recovers")
+    run("replay one-producer-times-out.toml --require recovers --set open.ended=true")
         .code(0)
         .out_has("Only producer b waited that long");
 }

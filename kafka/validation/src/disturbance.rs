@@ -130,7 +130,7 @@ mod tests {
                     until: SimTime::from_millis(20_000),
                     wait_max: SimDuration::from_secs(9),
                     blocked_by: None,
-                    ends_in_failure: false,
+                    is_unresolved: false,
                 },
             );
             let events = [(at_ms, RecordedEvent::Fenced(broker))];

@@ -15,7 +15,7 @@ use stateright::Model;
 pub enum PropertyKind {
     /// The property should hold, and a violation fails the check.
     Guarantee,
-    /// A violation is a loss that the settings allow. With `--strict` it is a guarantee.
+    /// A violation is a loss that the settings allow. In a test it is a guarantee.
     AllowedLoss,
     /// The property tests a hypothesis, such as a tighter bound. A violation is only reported.
     Probe,

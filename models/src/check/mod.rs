@@ -21,7 +21,7 @@ pub(crate) use excuses::Situation;
 pub use expected::{ExpectedResult, SnapshotComparison, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use isrlab_scenarios::CheckNames;
-use isrlab_verdicts::{Gate, Policy, Source, Strictness};
+use isrlab_verdicts::{Gate, Observed, Policy, Source, Strictness, judge};
 use itertools::Itertools;
 pub use judged::Judged;
 pub(crate) use results::CellSource;
@@ -76,7 +76,7 @@ pub struct CheckRequest {
     pub properties: Vec<String>,
     /// `--require` and `--allow`. A required probe becomes a guarantee.
     pub gate: Gate,
-    /// Whether a loss that the settings allow violates a guarantee.
+    /// Whether the check has `--strict`. It can be [a test](Self::strictness) without that.
     pub strict: bool,
     /// Whether to skip the remaining searches once one has a wanted counterexample. The results then cover only
     /// the searches so far, and have no summary.
@@ -86,7 +86,12 @@ pub struct CheckRequest {
 impl CheckRequest {
     /// Returns how much the check demands.
     pub fn strictness(&self) -> Strictness {
-        Strictness::of(self.strict, &Gate::default(), false)
+        Strictness::of(self.strict, &self.gate, self.is_about_own_work())
+    }
+
+    /// Whether the user has given a rule, a formula or an invariant.
+    fn is_about_own_work(&self) -> bool {
+        self.values.is_given("rule") || self.values.is_given("invariants")
     }
 
     /// Returns the policy that judges the results of the searches.
@@ -166,8 +171,16 @@ impl CheckRequest {
         } else if !self.gate.require.is_empty() {
             self.gate.requires(name)
         } else {
-            self.kind_of(name, kind) == PropertyKind::Guarantee && !self.gate.allows_in_model(name)
+            self.fails_on(name, kind, false)
         }
+    }
+
+    /// Whether a violation of a property fails the command. `is_listed` says that a table expects or excuses it.
+    pub(crate) fn fails_on(&self, property: &str, kind: PropertyKind, is_listed: bool) -> bool {
+        let kind = self.kind_of(property, kind);
+        let result = Observed::Violated(results::foreseen(kind, is_listed));
+        let violation = results::observe(property, kind, result, "");
+        judge(&violation, &self.policy()).outcome.is_failure()
     }
 
     /// Returns the kind that a property has under this request.
@@ -209,7 +222,7 @@ impl ModelFamily {
         }
         search.finish(&searched.reports);
 
-        let mut results = searched.finish(self.question(values), request);
+        let mut results = searched.finish(self.question(request), request);
         if !request.stops_at_counterexample {
             self.write_summary(request, &mut results);
         }
@@ -217,10 +230,9 @@ impl ModelFamily {
     }
 
     /// Returns the help text. The ticket at its end is left out if the check is about the user's own work.
-    fn question(&self, values: &ParameterValues) -> &'static str {
-        let is_own = values.is_given("rule") || values.is_given("invariants");
+    fn question(&self, request: &CheckRequest) -> &'static str {
         match self.about.split_once(" (") {
-            Some((question, _ticket)) if is_own => question,
+            Some((question, _ticket)) if request.is_about_own_work() => question,
             _ => self.about,
         }
     }

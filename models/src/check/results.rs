@@ -148,7 +148,7 @@ pub struct ModelCell {
     pub model: String,
     /// The name that `--property` takes.
     pub property: String,
-    /// The kind after `--require` and `--strict`.
+    /// The kind under the policy of the check.
     pub kind: PropertyKind,
     /// The result of the search, whether or not it was expected.
     pub verdict: Verdict,
@@ -225,12 +225,33 @@ impl ModelCell {
 
     /// Returns whether a violation is known: it is stored or listed, or the model does not promise the property.
     fn foreseen(&self) -> Foreseen {
-        let is_promised = self.kind == PropertyKind::Guarantee && self.excuse.is_none();
-        if is_promised && !self.is_expected {
-            Foreseen::No
-        } else {
-            Foreseen::Expected
-        }
+        foreseen(self.kind, self.is_expected || self.excuse.is_some())
+    }
+}
+
+/// Says whether a violation was known before the search. `is_listed` says that a table expects or excuses it.
+pub(super) fn foreseen(kind: PropertyKind, is_listed: bool) -> Foreseen {
+    if kind == PropertyKind::Guarantee && !is_listed {
+        Foreseen::No
+    } else {
+        Foreseen::Expected
+    }
+}
+
+/// Observes the `result` for a property of a model.
+pub(super) fn observe(
+    property: &str,
+    kind: PropertyKind,
+    result: Observed,
+    evidence: &str,
+) -> Observation {
+    Observation {
+        kind: match kind {
+            PropertyKind::Guarantee => CheckKind::Guarantee,
+            PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
+            PropertyKind::Probe => CheckKind::Probe,
+        },
+        ..Observation::new(CheckId::Model(property.to_owned()), result, evidence)
     }
 }
 
@@ -241,7 +262,7 @@ pub struct Sentence {
     pub sentence: String,
     /// The name that `--property` takes.
     pub property: String,
-    /// The kind after `--require` and `--strict`.
+    /// The kind under the policy of the check.
     pub kind: PropertyKind,
     /// Whether it is an allowed loss, or a guarantee that `--allow` covers.
     pub allowed: bool,
@@ -272,7 +293,7 @@ pub struct ProfileResult {
 }
 
 impl Sentence {
-    /// Returns a row without results. `kind` is the model's own, before `--require` and `--strict`.
+    /// Returns a row without results. `kind` is the model's own, before the policy of the check.
     pub(crate) fn new(
         request: &CheckRequest,
         property: &str,
@@ -510,14 +531,7 @@ impl ModelCheckResults {
             Verdict::Inconclusive if cell.is_unconfirmed => (untested, UNCONFIRMED),
             Verdict::Inconclusive => (untested, "the search ended early"),
         };
-        Observation {
-            kind: match cell.kind {
-                PropertyKind::Guarantee => CheckKind::Guarantee,
-                PropertyKind::AllowedLoss => CheckKind::AllowedLoss,
-                PropertyKind::Probe => CheckKind::Probe,
-            },
-            ..Observation::new(CheckId::Model(property), result, evidence)
-        }
+        observe(&property, cell.kind, result, evidence)
     }
 
     /// Whether the settings or `--allow` permit a violation of this property.

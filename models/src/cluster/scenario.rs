@@ -310,6 +310,7 @@ impl Timeline {
             .filter(|sentence| !sentence.starts_with(COMMAND_MARK));
         ScenarioFile {
             title: format!("{}: {property} is violated", trace.model),
+            seed: Some(Scenario::DEFAULT_SEED),
             about: Some(format!(
                 "These are the steps of the model. The timed run violates the same property, \
                  but may differ in detail.\n\n{}{}\n",

@@ -39,7 +39,7 @@ const GAP: &str = "  ";
 const HEADINGS: [(&str, PropertyKind); 3] = [
     ("Guarantees (should hold)", PropertyKind::Guarantee),
     (
-        "Allowed losses (fail only with --strict)",
+        "Allowed losses (fail only in a test)",
         PropertyKind::AllowedLoss,
     ),
     ("Probes (only questions)", PropertyKind::Probe),

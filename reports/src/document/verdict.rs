@@ -95,6 +95,8 @@ impl Entry {
 pub struct Headline {
     /// The worst outcome of the command's checks.
     pub outcome: Outcome,
+    /// Whether the command expected nothing, so that it cannot pass.
+    pub(super) is_exploration: bool,
     /// The number of warnings. Only a pass shows it.
     pub(super) warnings: usize,
     /// What failed, or what a pass showed, as a clause; may be empty.
@@ -113,17 +115,19 @@ impl Headline {
         };
         Headline {
             outcome,
+            is_exploration: false,
             warnings: 0,
             reason,
             remarks: Vec::new(),
         }
     }
 
-    /// Returns `Passed`, `Failed` or `Incomplete`.
+    /// Returns `Passed`, `Done`, `Failed` or `Incomplete`.
     pub fn word(&self) -> &'static str {
         match self.outcome.into() {
             Mark::Failed => "Failed",
             Mark::Inconclusive => "Incomplete",
+            _ if self.is_exploration => "Done",
             _ => "Passed",
         }
     }
@@ -132,6 +136,7 @@ impl Headline {
     pub fn mark(&self) -> Mark {
         match self.outcome.into() {
             Mark::Ok | Mark::Warning if self.warnings > 0 => Mark::Warning,
+            Mark::Ok | Mark::Warning if self.is_exploration => Mark::Unmarked,
             Mark::Warning => Mark::Ok,
             mark => mark,
         }
@@ -141,7 +146,7 @@ impl Headline {
 impl fmt::Display for Headline {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.word())?;
-        let has_warnings = self.mark() == Mark::Warning;
+        let has_warnings = self.mark() == Mark::Warning && !self.is_exploration;
         if has_warnings {
             write!(f, ", with {}", counted(self.warnings, "warning"))?;
         }

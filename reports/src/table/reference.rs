@@ -32,6 +32,8 @@ The name ends with the unit (`_ms`, `_bytes` or `_per_s`) unless the key has it:
 A rule's parameter is empty under a profile without that rule, except in `differences.csv`.
 The column `cell` numbers the combinations of a profile and those values.
 
+`manifest.json` lists the files of a folder. It also has the `command` that repeats them, the `exit_code`, and the `seeds` that ran.
+
 ## Existing files
 
 A command replaces its own earlier output. It refuses to replace any other file, and exits with 2, unless you add `--force`. It never replaces one of its inputs.

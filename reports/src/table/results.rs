@@ -143,7 +143,7 @@ impl FormulaRow {
 #[schemars(rename = "checks")]
 pub(crate) struct CheckRow<'a> {
     /// The subject: `self-check`, `guarantee`, `invariant`, `expectation`, `allowed-loss`, `start`, `completion`,
-    /// `fault`, `part`, `settling`, `setting`, `difference`, `premise`, `uncovered-harm`, `harm` or `probe`.
+    /// `fault`, `part`, `settling`, `setting`, `difference`, `not-simulated`, `premise`, `uncovered-harm`, `harm` or `probe`.
     #[schemars(with = "String")]
     kind: CheckKind,
     /// The name of the subject, or a sentence.

@@ -207,12 +207,12 @@ fn a_lag_that_misses_a_failed_write_is_wrong() {
 }
 
 #[test]
-fn a_failed_task_is_a_warning_that_names_the_error() {
+fn a_failed_task_names_the_error() {
     let parts = ["failed with INVALID_TIMESTAMP", "copy east-0 50"];
     let text = include_str!("../../../scenarios/tests/cases/timestamps/mirror-timestamps.toml");
     assert_reads(
         &replay_under(text, &["kafka-4.4"], 1),
-        Mark::Warning,
+        Mark::Inconclusive,
         &parts,
     );
 }

@@ -15,7 +15,7 @@ fn expectations_decide_the_exit_code() {
     for (limit, isr_checks, strict, status, code) in [
         (1, 1, true, Status::Held, ExitCode::Held),
         (0, 1, false, Status::Violated, ExitCode::Violated),
-        (1, 0, false, Status::NotTested, ExitCode::Held),
+        (1, 0, false, Status::NotTested, ExitCode::Inconclusive),
         (1, 0, true, Status::NotTested, ExitCode::Inconclusive),
     ] {
         let text = format!("{DEMO}\n[[expect]]\nthat = 'few'\nholds = 'isr_shrinks <= {limit}'");

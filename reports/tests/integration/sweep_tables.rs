@@ -121,7 +121,7 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
 }
 
 #[test]
-fn an_expectation_that_applies_to_no_cell_does_not_pass_strict() {
+fn an_expectation_that_applies_to_no_cell_is_incomplete() {
     let mut plan = plan(&format!("{TEXT}under = 'post-4485'"), &VARY[1..], 1);
     plan.profiles.truncate(1);
     let report = run(&plan);
@@ -131,9 +131,7 @@ fn an_expectation_that_applies_to_no_cell_does_not_pass_strict() {
         (Status::NotTested, "t.toml:19")
     );
     assert_has(&report.document.text(), &["no run uses post-4485"]);
-    assert_eq!(report.exit_code(), ExitCode::Held);
-    plan.strict = true;
-    assert_eq!(run(&plan).exit_code(), ExitCode::Inconclusive);
+    assert_eq!(report.exit_code(), ExitCode::Inconclusive);
 }
 
 #[test]

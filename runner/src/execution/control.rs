@@ -25,6 +25,17 @@ pub struct ClassicsProgress {
     pub total: usize,
 }
 
+/// Why a command does runs that the user has not asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repeating {
+    /// The first seed of a test has not failed, so further ones are tried.
+    Seeds,
+    /// A check has failed, and experiments look for the cause.
+    Failure,
+    /// A run was cut short, and a longer duration is tried.
+    CutShort,
+}
+
 /// The progress of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct PlanProgress {
@@ -34,6 +45,8 @@ pub struct PlanProgress {
     pub runs_done: usize,
     /// Set while a search runs its classic fault sequences.
     pub classics: Option<ClassicsProgress>,
+    /// Set while the command adds runs. `runs` is then the most that it may add.
+    pub repeating: Option<Repeating>,
     /// The wall time after which a search ends. `runs` is then only an upper limit.
     pub budget: Option<Duration>,
     /// Total virtual time of the runs that this process has to do; 0 if it is unknown.

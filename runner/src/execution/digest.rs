@@ -8,8 +8,8 @@ use isrlab_verdicts::{Check, CheckId, CheckTotal, Gap, Measurement, Observed, Ou
 pub(crate) struct RunDigest {
     /// The seed of the simulation.
     pub seed: u64,
-    /// The number of simulated events.
-    pub events: u64,
+    /// What the run takes from a [`Budget`](super::budget::Budget).
+    pub cost: u64,
     /// The checks that it violated, even if that is expected or allowed.
     pub violated: Vec<CheckId>,
     /// The checks that [lack a test](lacks_test).

@@ -364,6 +364,11 @@ fn invariant_result(
         return (Observed::Violated(foreseen), String::new());
     }
 
+    let mut invariants = cell.spec.invariants.iter();
+    if invariants.any(|invariant| invariant.name == result.name && invariant.cannot_fail()) {
+        let reason = "its condition is true for every possible value, so it cannot fail";
+        return (Observed::NotTested(Gap::Premise), reason.to_owned());
+    }
     if let Some(since) = result.open {
         let reason =
             format!("the run ended within its time limit, with the condition false since {since}");

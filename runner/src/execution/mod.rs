@@ -1,5 +1,6 @@
 //! Plans runs, does them, evaluates their checks, and adds up their results.
 
+pub(crate) mod budget;
 mod command_kind;
 pub(crate) mod comparison;
 pub(crate) mod control;
@@ -9,12 +10,14 @@ pub(crate) mod evaluate;
 pub mod folder;
 pub(crate) mod fuzz_results;
 pub mod layout;
+mod not_simulated;
 pub(crate) mod panic;
 pub(crate) mod parts;
 pub(crate) mod plan;
 pub(crate) mod real;
 pub(crate) mod results;
 pub(crate) mod run;
+pub(crate) mod seed_trial;
 pub(crate) mod settling;
 mod slashes;
 pub(crate) mod statistic;

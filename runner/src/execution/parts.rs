@@ -213,6 +213,7 @@ impl<'a, F: Finished> Parts<'a, F> {
             runs: self.plan.runs(),
             runs_done: self.runs_resumed + runs_before + runs,
             classics: None,
+            repeating: None,
             budget: None,
             virtual_ns: self.virtual_ns(self.plan.runs() - self.runs_resumed),
             virtual_ns_done: virtual_ns_before.saturating_add(virtual_ns),

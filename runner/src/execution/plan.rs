@@ -14,7 +14,9 @@ use std::sync::Arc;
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::membership::IsrRule;
-use isrlab_scenarios::{Axis, CheckNames, InputFile, Layer, LayerKind, LoadError, Scenario};
+use isrlab_scenarios::{
+    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Scenario,
+};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
@@ -49,11 +51,14 @@ pub struct Plan {
     pub axes: Vec<Axis>,
     /// The seeds of each cell.
     pub seeds: Seeds,
+    /// The seeds that are judged if a replay [tries further ones](Self::with_further_seeds). `seeds` then has only the
+    /// seed that is shown.
+    pub trial: Option<Seeds>,
     /// The most runs at the same time. Results do not depend on it.
     pub threads: usize,
     /// The metrics and the shares of runs to plot.
     pub plots: Vec<Statistic>,
-    /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
+    /// Whether the command has `--strict`. It can be [a test](Self::strictness) without that.
     pub strict: bool,
     /// `--require` and `--allow`, without the names that the scenario allows.
     pub gate: Gate,
@@ -68,6 +73,13 @@ pub struct Seeds {
     pub count: u64,
 }
 
+impl Seeds {
+    /// Returns the seeds in order.
+    pub fn iter(self) -> impl Iterator<Item = u64> {
+        (0..self.count).map(move |index| self.first + index)
+    }
+}
+
 /// Everything on which the runs of a plan depend.
 #[derive(Serialize, Deserialize)]
 struct StoredPlan {
@@ -79,6 +91,9 @@ struct StoredPlan {
     profiles: Vec<String>,
     vary: Vec<String>,
     seeds: Seeds,
+    /// Whether `seeds` are only tried until one fails.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_trial: bool,
     strict: bool,
     gate: Gate,
 }
@@ -156,6 +171,7 @@ impl Plan {
                 first: scenario.seed(),
                 count: 1,
             },
+            trial: None,
             threads: 1,
             plots: Vec::new(),
             strict: false,
@@ -355,7 +371,26 @@ impl Plan {
 
     /// Returns how much the command demands.
     pub fn strictness(&self) -> Strictness {
-        Strictness::of(self.strict, &Gate::default(), false)
+        let scenario = &self.scenario;
+        let expects_something = scenario.has_users_checks()
+            || match self.kind {
+                CommandKind::Fuzz => !scenario.is_built_in() && !self.reference.is_empty(),
+                // The expectations of a built-in scenario describe the simulation. Real brokers show only some.
+                CommandKind::Reproduce => false,
+                _ => self.has_applying_expectation(),
+            };
+        Strictness::of(self.strict, &self.gate, expects_something)
+    }
+
+    /// Whether an expectation applies to some runs.
+    pub(crate) fn has_applying_expectation(&self) -> bool {
+        let applies = |expectation: &Expectation| {
+            self.profiles
+                .iter()
+                .any(|profile| expectation.applies_to(profile))
+        };
+        self.scenario.expectations().iter().any(applies)
+            && !self.scenario.drops_expectations(&self.axes)
     }
 
     /// Returns the policy that judges the observations of the whole command.
@@ -556,7 +591,8 @@ impl Plan {
                 .iter()
                 .map(|axis| axis.source_text().to_owned())
                 .collect(),
-            seeds: self.seeds,
+            seeds: self.trial.unwrap_or(self.seeds),
+            is_trial: self.trial.is_some(),
             strict: self.strict,
             gate: self.gate.clone(),
         };

@@ -84,7 +84,7 @@ impl PlanResults {
         stop: Stop,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let results = PlanResults::add_up(plan, command, stop, records)?;
+        let results = PlanResults::new(plan, command, stop).add_up(records)?;
 
         let profile = &plan.profiles[0];
         let applies = |expectation: &Expectation| expectation.is_under(profile);
@@ -247,6 +247,7 @@ fn observed_part(whole: &Observation) -> Option<Observation> {
         // A real run only waits for its clients, so the simulation must show whether that is enough.
         (CheckKind::Settling, _) if whole.is_tested() => return None,
         (CheckKind::Settling, _) => format!("in the simulation, {}", whole.evidence),
+        (CheckKind::NotSimulated, _) => return None,
         (CheckKind::SelfCheck, _) if whole.violation.is_none() => return None,
         (_, CheckId::Harm(id)) if !is_observed(id.metric()) => return None,
         (CheckKind::Harm, CheckId::Fact(_)) => return None,

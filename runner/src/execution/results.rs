@@ -21,7 +21,8 @@ use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::PartReader;
 use crate::{
     Check, CheckId, CheckKind, CheckTotal, Fact, Gap, MAIN_METRICS, Observation, Observed, Outcome,
-    Parts, Plan, ProfileComparison, RunError, RunRecord, Statistic, Status,
+    Parts, Plan, ProfileComparison, RunError, RunRecord, SeedTrial, Seeds, Statistic, Status,
+    TrialEnd,
 };
 
 /// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
@@ -45,6 +46,7 @@ pub struct PlanResults {
     pub differences: Vec<ProfileComparison>,
     /// The checks of each cell, and then those of the whole command.
     /// They alone decide the [`outcome`](Self::outcome).
+    #[serde(skip)]
     pub checks: Vec<CheckTotal>,
     /// The parts of the simulator that a run rests on, and that were not compared with real Kafka. A search lists none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -54,6 +56,10 @@ pub struct PlanResults {
     pub not_simulated: BTreeSet<String>,
     /// `None` unless the scenarios were random.
     pub search: Option<FuzzFindings>,
+    /// The seeds that a replay has tried, if its plan has [further ones](Plan::with_further_seeds). `checks` then add up
+    /// all of them, but `cells` have only the shown one.
+    #[serde(skip)]
+    pub trial: Option<SeedTrial>,
     /// Why runs are missing, if any are.
     #[serde(skip)]
     stop: Stop,
@@ -192,13 +198,22 @@ impl CellResult {
         self.quantiles.get(&metric)?.at(0.5)
     }
 
-    /// Keeps the `digest` of a run if an experiment can need it.
-    fn keep_digest(&mut self, record: &RunRecord, digest: &RunDigest) {
+    /// Adds the checks of a run to the `totals` of the cell, and keeps its digest if an experiment can need it.
+    fn add_checks(&mut self, record: RunRecord, totals: &mut Vec<CheckTotal>) {
+        let digest = record.digest();
         if self.first_runs.len() < RunDigest::SAMPLE_MAX {
             self.first_runs.push(digest.clone());
         }
         if record.is_cut_short() && self.cut_short_runs.len() < RunDigest::SAMPLE_MAX {
             self.cut_short_runs.push(digest.clone());
+        }
+
+        for check in record.checks {
+            let has_failed = check.outcome == Outcome::Failed;
+            let total = CheckTotal::of_run(check, record.seed).add_seed_to(totals);
+            if has_failed {
+                self.failed_runs.add(total, &digest);
+            }
         }
     }
 
@@ -253,8 +268,23 @@ impl PlanResults {
         plan: &Plan,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results =
-            PlanResults::add_up(plan, plan.replay_command(), Stop::Interrupt, records)?;
+        PlanResults::of_trial(plan, None, records)
+    }
+
+    /// Like [`Self::of`]. With a `trial`, `records` are its shown runs, and its other seeds are judged too.
+    ///
+    /// # Errors
+    /// The first error among `records`.
+    pub fn of_trial<E>(
+        plan: &Plan,
+        trial: Option<SeedTrial>,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let empty = PlanResults {
+            trial,
+            ..PlanResults::new(plan, plan.replay_command(), Stop::Interrupt)
+        };
+        let mut results = empty.add_up(records)?;
         plan.set_violation_commands(&mut results.checks);
 
         results.use_seeds_of_failures();
@@ -288,36 +318,35 @@ impl PlanResults {
 
     /// Adds up the cells. The caller must [`finish`](Self::finish) the results.
     pub(crate) fn add_up<E>(
-        plan: &Plan,
-        command: String,
-        stop: Stop,
+        mut self,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut results = PlanResults::new(plan, command, stop);
         let mut cell = CellResult::default();
         let mut totals = Vec::new();
 
         for record in records {
-            let record = record?;
+            let mut record = record?;
             if record.cell != cell.cell {
-                results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
+                self.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
             }
-            cell.add(&record, plan);
-            let digest = record.digest();
-            cell.keep_digest(&record, &digest);
-            results.not_validated.extend(record.not_validated);
-            results.not_simulated.extend(record.not_simulated);
-            for check in record.checks {
-                let has_failed = check.outcome == Outcome::Failed;
-                let total = CheckTotal::of_run(check, record.seed).add_seed_to(&mut totals);
-                if has_failed {
-                    cell.failed_runs.add(total, &digest);
-                }
+            cell.add(&record, &self.plan);
+            self.not_validated.append(&mut record.not_validated);
+
+            let Some(trial) = &self.trial else {
+                cell.add_checks(record, &mut totals);
+                continue;
+            };
+            for run in trial.runs_of(record.cell) {
+                let mut run = run.clone();
+                // A harm describes the table, which has only the shown run.
+                run.checks
+                    .retain(|check| !check.kind.is_harm() || run.seed == record.seed);
+                cell.add_checks(run, &mut totals);
             }
         }
 
-        results.add_cell(cell, totals);
-        Ok(results)
+        self.add_cell(cell, totals);
+        Ok(self)
     }
 
     pub(crate) fn new(plan: &Plan, command: String, stop: Stop) -> Self {
@@ -331,6 +360,7 @@ impl PlanResults {
             not_validated: BTreeSet::new(),
             not_simulated: BTreeSet::new(),
             search: None,
+            trial: None,
             stop,
         }
     }
@@ -372,6 +402,12 @@ impl PlanResults {
         cell.is_cut_short = totals
             .iter()
             .any(|total| total.check.kind == CheckKind::Settling && !total.outcome.is_pass());
+
+        let missing = totals
+            .iter()
+            .filter(|total| total.check.kind == CheckKind::NotSimulated);
+        self.not_simulated
+            .extend(missing.map(|total| format!("{}. {}", total.check.name, total.check.evidence)));
 
         trim_metrics(plan, &mut cell.metrics);
         trim_passed_properties(plan, &mut totals);
@@ -449,7 +485,12 @@ impl PlanResults {
     pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Observation>) -> Self {
         let plan = &self.plan;
         let planned = planned.map_or(String::new(), |runs| format!(" of {runs}"));
-        let evidence = format!("{}{planned} runs finished", self.runs_finished);
+        let evidence = match self.trial.as_ref().zip(plan.trial) {
+            Some((trial, planned)) if trial.end == TrialEnd::Interrupted => {
+                format!("{} of {} seeds finished", trial.seeds.count, planned.count)
+            }
+            _ => format!("{}{planned} runs finished", self.runs_finished),
+        };
         let mut seen = vec![if self.is_complete() {
             Observation::new(Fact::AllRunsFinished, Observed::Held, evidence)
         } else {
@@ -527,7 +568,18 @@ impl PlanResults {
 
     /// Whether every run of the plan has finished.
     pub fn is_complete(&self) -> bool {
-        self.runs_finished == self.plan.runs() as u64
+        let is_interrupted = self
+            .trial
+            .as_ref()
+            .is_some_and(|trial| trial.end == TrialEnd::Interrupted);
+        self.runs_finished == self.plan.runs() as u64 && !is_interrupted
+    }
+
+    /// Returns the seeds that the checks add up.
+    pub fn seeds_judged(&self) -> Seeds {
+        self.trial
+            .as_ref()
+            .map_or(self.plan.seeds, |trial| trial.seeds)
     }
 
     /// Returns the worst outcome of all checks, which decides the exit code.
@@ -623,7 +675,8 @@ fn unused_setting(unused: UnusedSetting) -> Observation {
     }
 }
 
-/// Returns a check for each profile that the command has added, and to which none of the scenario's expectations applies.
+/// Observes each profile to which none of the scenario's expectations applies. A built-in scenario may compare such
+/// profiles itself.
 fn untested_profiles(plan: &Plan) -> Vec<Observation> {
     let scenario = &plan.scenario;
     let expectations = scenario.expectations();
@@ -642,20 +695,31 @@ fn untested_profiles(plan: &Plan) -> Vec<Observation> {
 
     let mut checks = Vec::new();
     for profile in &plan.profiles {
-        if is_judged(profile) || scenario.is_own_profile(profile) {
+        if is_judged(profile) || (scenario.is_built_in() && scenario.is_own_profile(profile)) {
             continue;
         }
 
         let id = CheckId::Profile(profile.name().to_owned());
-        let mut check =
-            Observation::not_tested(id, "none of the scenario's expectations applies to it");
+        // Without a judged profile, a built-in scenario has only dropped its expectations.
+        let gap = if scenario.is_built_in() && !is_any_judged {
+            Gap::ScenarioChanged
+        } else {
+            Gap::Premise
+        };
+        let evidence = "none of the scenario's expectations applies to it";
+        let mut check = Observation::new(id, Observed::NotTested(gap), evidence);
         if profile.custom_rule().is_some() {
             check.advice = format!(
-                "isrlab sweep {RULE_TRIAL} --rule FILE --strict, which has expectations for any rule"
+                "isrlab sweep {RULE_TRIAL} --rule FILE, which has expectations for any rule"
             );
         } else if !is_any_judged {
             // The checks of the untested expectations already say that.
             continue;
+        } else if !scenario.is_built_in() {
+            check.advice = format!(
+                "an expectation with under = \"{}\", or one without that key",
+                profile.name()
+            );
         }
         checks.push(check);
     }

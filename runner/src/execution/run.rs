@@ -15,7 +15,9 @@ use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Su
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
-use super::{evaluate, settling, unused, unvalidated};
+use super::budget::event_cost;
+use super::throttle_lists::WithLists;
+use super::{evaluate, not_simulated, settling, unused, unvalidated};
 use crate::execution::digest::{RunDigest, lacks_test};
 use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Statistic};
 use isrlab_verdicts::harm::PRICED;
@@ -40,8 +42,9 @@ impl FinishedRun {
         let judged = |observation| Check::new(observation, policy);
         let mut seen = evaluate::observations(cell, expectations, &summary);
         seen.extend(unused::observations(cell, &summary));
-        // In a search, one run that tests a required property is enough.
+        // In a search, one run that tests a required property is enough, and random faults meet every simplification.
         if !cell.is_fuzzed() {
+            seen.extend(not_simulated::observations(cell, &summary));
             seen.extend(policy.gate.untested(seen.iter()));
         }
         let mut checks: Vec<_> = seen.into_iter().map(judged).collect();
@@ -63,7 +66,7 @@ impl FinishedRun {
             cell: cell.number,
             seed,
             duration_ns: summary.at(ReadAt::EndOfLoad).duration_ns,
-            events: summary.events,
+            cost: summary.events * event_cost(&cell.spec),
             metrics: METRICS
                 .iter()
                 .map(|metric| metric.value(&summary))
@@ -75,7 +78,6 @@ impl FinishedRun {
             lower_bounds: lower_bounds.map(|metric| metric.id).collect(),
             longer_duration_s,
             not_validated: unvalidated::parts(&cell.spec, &summary),
-            not_simulated: unvalidated::not_simulated(cell.scenario.file(), &cell.spec, &summary),
             files: Vec::new(),
         };
         FinishedRun { record, summary }
@@ -161,8 +163,8 @@ pub struct RunRecord {
     pub seed: u64,
     /// The virtual length of the run, without settling.
     pub duration_ns: u64,
-    /// The number of simulated events.
-    pub events: u64,
+    /// What a repetition takes from the [`Budget`](crate::Budget).
+    pub cost: u64,
     /// The value of each metric, in the order of [`METRICS`].
     pub metrics: Vec<Option<MetricValue>>,
     /// The results of each producer, in the order of the scenario. Empty for a fuzzed or real run.
@@ -185,9 +187,6 @@ pub struct RunRecord {
     /// The parts of the simulator that the run used, and that were not compared with real Kafka.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) not_validated: BTreeSet<String>,
-    /// The behaviour of Kafka that the run lacks, and that could have changed its results.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) not_simulated: BTreeSet<String>,
     /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<(String, u32)>,
@@ -230,7 +229,7 @@ impl RunRecord {
 
         RunDigest {
             seed: self.seed,
-            events: self.events,
+            cost: self.cost,
             violated: violated.map(|check| check.id.clone()).collect(),
             untested: untested.map(|check| check.id.clone()).collect(),
             values: values.collect(),
@@ -307,6 +306,39 @@ pub enum Sampling {
 /// # Errors
 /// As for [`simulate`], which also explains `None`.
 pub fn run(
+    cell: &Cell,
+    seed: u64,
+    sampling: Sampling,
+    observer: &mut dyn Observer,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<FinishedRun>, RunError> {
+    let Some(mut run) = run_once(cell, seed, sampling, observer, keep_going)? else {
+        return Ok(None);
+    };
+
+    let checks = &mut run.record.checks;
+    if !cell.is_fuzzed()
+        && let Some(listed) = WithLists::of(cell, &run.summary, checks)
+    {
+        let keep_going = &mut |_| keep_going(cell.spec.end_of_load());
+        let repeated = run_once(
+            &listed.cell,
+            seed,
+            Sampling::ForChecks,
+            &mut NoObserver,
+            keep_going,
+        )?;
+        let Some(repeated) = repeated else {
+            return Ok(None);
+        };
+        let missing = listed.compare(checks, &repeated.record.checks);
+        checks.extend(missing.map(|observation| Check::new(observation, &cell.policy)));
+    }
+    Ok(Some(run))
+}
+
+/// Like [`run`], without the repetition that shows whether the lists of throttled replicas matter.
+fn run_once(
     cell: &Cell,
     seed: u64,
     sampling: Sampling,

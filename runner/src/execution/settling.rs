@@ -45,8 +45,12 @@ pub(crate) fn observe(
     if let Some(id) = missing_broker(reason, summary).filter(|_| !has_ended) {
         text += &format!("; broker {id} never returns");
     }
+    let remedy = match reason {
+        CutShort::GrowingLag(_) => "a higher throttle or capacity, or ",
+        _ => "",
+    };
     let observation = Observation {
-        advice: "open.ended = true in the scenario if it should end this way".to_owned(),
+        advice: format!("{remedy}open.ended = true in the scenario if it should end this way"),
         ..Observation::not_tested(Fact::LongEnough, text)
     };
 
@@ -110,7 +114,10 @@ fn can_longer_run_help(cell: &Cell, summary: &RunSummary) -> bool {
                     .all(|broker| broker.partitions.is_empty())
         }
         CutShort::Reassignment(_) => is_copying || missing_broker(reason, summary).is_none(),
-        CutShort::Outage(_) | CutShort::Records | CutShort::GrowingBacklog(_) => {
+        CutShort::Outage(_)
+        | CutShort::Records
+        | CutShort::GrowingBacklog(_)
+        | CutShort::GrowingLag(_) => {
             is_copying || (has_varying_load && missing_broker(reason, summary).is_none())
         }
         // The cluster has waited for these for longer than all its timeouts.
@@ -218,6 +225,11 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::GrowingBacklog(reader) => {
             format!("{reader} was still falling behind when the load ended, so it may be too slow")
         }
+        CutShort::GrowingLag(replica) => format!(
+            "the replica of {} on broker {} was still falling behind when the load ended, so it may be too slow",
+            name(&replica.partition),
+            replica.broker
+        ),
         CutShort::Rising(metric) => format!("{metric} was still rising towards its limit"),
         CutShort::SilentBroker(id) => {
             format!("broker {id} neither reached the controller nor timed out")

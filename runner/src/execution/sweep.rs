@@ -7,10 +7,8 @@ use std::collections::BTreeSet;
 use isrlab_scenarios::{Axis, VaryError};
 
 use crate::execution::folder::CommandKind;
+use crate::execution::seed_trial::TEST_SEEDS;
 use crate::{CheckKind, Outcome, Plan, PlanResults, RunError, RunRecord, options};
-
-/// The default number of seeds of a sweep that has expectations.
-const SEEDS_WITH_EXPECTATIONS: u64 = 20;
 
 impl Plan {
     /// Turns a replay into a sweep. The scenario's `[sweep]` has the defaults of `vary` and `seeds`.
@@ -38,14 +36,8 @@ impl Plan {
             self.axes.clone_from(&sweep.axes);
         }
 
-        let has_expectations = !self.scenario.drops_expectations(&self.axes)
-            && self.scenario.expectations().iter().any(|expectation| {
-                self.profiles
-                    .iter()
-                    .any(|profile| expectation.applies_to(profile))
-            });
-        let default = if has_expectations {
-            SEEDS_WITH_EXPECTATIONS
+        let default = if self.has_applying_expectation() {
+            TEST_SEEDS
         } else {
             1
         };

@@ -2,14 +2,23 @@
 //!
 //! For each moved partition, Kafka's tool lists the current replicas as throttled leaders, and the new ones as
 //! throttled followers (`ReassignPartitionsCommand`). A scenario without lists throttles all replicas.
+//!
+//! A move can take longer with the tool's lists: for example 20 s instead of 12 s for 20 MB at 1 MB/s. Usually no limit is
+//! that close. So the run is repeated with those lists, and depends on them only if an expectation then fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use isrlab_sim::spec::{BrokerSpec, ClusterSpec, FaultSpec, PartitionRef, ThrottleSide};
+use isrlab_scenarios::Simplification;
+use isrlab_sim::spec::{
+    BrokerSpec, ClusterSpec, FaultSpec, PartitionRef, ThrottleSide, ThrottledReplica,
+};
 use isrlab_sim::summary::RunSummary;
 use itertools::Itertools;
 
-/// A note prints the lists of at most this many partitions. For more, it gives the rule.
+use super::not_simulated;
+use crate::{Cell, Check, Observation, Observed};
+
+/// The advice has the lists of at most this many partitions. For more, it gives the rule.
 const LISTED_PARTITIONS_MAX: usize = 12;
 
 /// The brokers that Kafka's tool lists for one partition.
@@ -22,48 +31,91 @@ struct Listed {
 /// The partitions that get a new replica.
 type Moves = BTreeMap<PartitionRef, Listed>;
 
-/// Says how the throttled replicas of a run differ from those of Kafka's tool, and how to write the tool's lists.
-///
-/// `faults` are those that happened in the run. Returns `None` unless a throttle of all replicas held back a move,
-/// or the scenario throttles some replicas, and its lists do not cover a move.
-pub(super) fn note<'a>(
-    spec: &'a ClusterSpec,
-    summary: &RunSummary,
-    faults: impl Iterator<Item = &'a FaultSpec>,
-) -> Option<String> {
-    let throttled = spec
-        .brokers
-        .iter()
-        .flat_map(|broker| &broker.throttled_replicas)
-        .collect_vec();
-    let has_throttle = throttled
-        .iter()
-        .any(|replica| spec.has_throttle_rate(replica.side));
-    if !has_throttle {
-        return None;
+/// A run with the throttled replicas of Kafka's tool.
+pub(super) struct WithLists {
+    /// The cell to repeat.
+    pub cell: Cell,
+    moves: Moves,
+}
+
+impl WithLists {
+    /// Returns `None` unless an expectation is among the `checks` that held, and the run has a throttled move for which
+    /// the scenario has no lists, or incomplete ones.
+    pub(super) fn of(cell: &Cell, summary: &RunSummary, checks: &[Check]) -> Option<Self> {
+        let spec = &cell.spec;
+        let mut throttled = spec
+            .brokers
+            .iter()
+            .flat_map(|broker| &broker.throttled_replicas);
+        let has_throttle = throttled.any(|replica| spec.has_throttle_rate(replica.side));
+        if !has_throttle || !checks.iter().any(is_met_expectation) {
+            return None;
+        }
+
+        let has_lists = cell.scenario.file().topics.iter().any(|topic| {
+            topic.leader_throttled_replicas.is_some() || topic.follower_throttled_replicas.is_some()
+        });
+        let moves = moves(spec, summary.started_faults(spec));
+        let is_stated = |(&partition, listed)| has_lists && is_covered(spec, partition, listed);
+        if moves.iter().all(is_stated) {
+            return None;
+        }
+
+        let mut cell = cell.clone();
+        for broker in &mut cell.spec.brokers {
+            if !has_lists {
+                broker.throttled_replicas.clear();
+            }
+            broker
+                .throttled_replicas
+                .extend(entries_of(broker.id, &moves));
+        }
+        Some(WithLists { cell, moves })
     }
 
-    let has_lists = throttled.iter().any(|replica| replica.partition.is_some());
-    let moves = moves(spec, faults);
-    let uncovered = moves
-        .iter()
-        .find(|&(&partition, listed)| !is_covered(spec, partition, listed));
+    /// Observes the missing lists, if an expectation that held in the `original` run fails in the `repeated` one.
+    pub(super) fn compare(&self, original: &[Check], repeated: &[Check]) -> Option<Observation> {
+        let has_held = |check: &Check| {
+            let mut met = original.iter().filter(|other| is_met_expectation(other));
+            met.any(|other| other.id == check.id)
+        };
+        let broken = repeated
+            .iter()
+            .find(|check| check.is_violated() && has_held(check))?;
+        let reason = format!(
+            "With those lists, the expectation \"{}\" fails: {}.",
+            broken.name, broken.evidence
+        );
+        Some(not_simulated::observation(
+            Simplification::ThrottleLists,
+            "the throttled replicas that kafka-reassign-partitions lists",
+            &reason,
+            Some(&format!(
+                "giving {}",
+                settings(&self.cell.spec, &self.moves)
+            )),
+        ))
+    }
+}
 
-    let difference = if let Some((&(topic, number), _)) = uncovered {
-        format!(
-            "{}-{number} can move without a throttle",
-            spec.topics[topic].name
-        )
-    } else if !has_lists && !moves.is_empty() && !summary.throttled.is_empty() {
-        "all replicas are throttled".to_owned()
-    } else {
-        return None;
-    };
-    Some(format!(
-        "the throttled replicas that kafka-reassign-partitions lists. Here {difference}, and a real move can take \
-        much longer. To simulate the lists, give {}.",
-        settings(spec, &moves)
-    ))
+fn is_met_expectation(check: &Check) -> bool {
+    check.id.expectation().is_some() && check.result == Observed::Held
+}
+
+/// Returns the entries of the tool's lists for the broker with this `id`.
+fn entries_of(id: i32, moves: &Moves) -> impl Iterator<Item = ThrottledReplica> {
+    moves.iter().flat_map(move |(&(topic, number), listed)| {
+        let sides = [
+            (ThrottleSide::Leader, &listed.leaders),
+            (ThrottleSide::Follower, &listed.followers),
+        ];
+        let own = sides.into_iter().filter(move |(_, ids)| ids.contains(&id));
+        own.map(move |(side, _)| ThrottledReplica {
+            side,
+            topic,
+            partition: Some(number),
+        })
+    })
 }
 
 /// Whether the scenario throttles the move of a partition under any leader. That needs a side with a rate, whose list

@@ -1,12 +1,9 @@
-//! The parts of the simulator that are missing, or that no recording of real Kafka tests
-//! (`docs/reference/limits.md`).
+//! The parts of the simulator that no recording of real Kafka tests (`docs/reference/limits.md`).
 //!
 //! Results name the parts that their runs depend on, so that users know which numbers to trust less.
-//! [`not_simulated`] lists the missing parts, and [`parts`] the untested ones.
 
 use std::collections::BTreeSet;
 
-use isrlab_scenarios::file::{self, ScenarioFile};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{Cause, Resource};
 use isrlab_sim::spec::{
@@ -14,8 +11,6 @@ use isrlab_sim::spec::{
     Node, OperatorCommand, PartitionAction, Target,
 };
 use isrlab_sim::summary::RunSummary;
-
-use super::throttle_lists;
 
 /// The fastest recorded network card, in bytes per second.
 const CARD_MAX: u64 = 5_000_000;
@@ -25,105 +20,6 @@ const USE_MIN: f64 = 0.1;
 const REPLICAS_MAX: usize = 600;
 /// The untested part if records with `acks=0` or `acks=1` are lost while a live leader is replaced.
 const HANDOVER: &str = "the number of records lost in a handover";
-
-/// Returns the behaviour of Kafka that could have changed the run's results, and that is not
-/// simulated. Each entry is a noun phrase, followed by sentences that explain it.
-pub(crate) fn not_simulated(
-    file: &ScenarioFile,
-    spec: &ClusterSpec,
-    summary: &RunSummary,
-) -> BTreeSet<String> {
-    let mut missing = BTreeSet::new();
-
-    let fetcher_note = "the wait for a fetcher to stop. Before Kafka 1.1, a follower of a silent leader \
-        can block until its fetch times out, by default after 30 s (KAFKA-6051). It announces the \
-        new leader only then, so a real failover can take that long.";
-    let waits_for_fetcher = spec.profile.waits_for_fetchers()
-        && summary.leader_changes > 0
-        && summary
-            .started_faults(spec)
-            .any(|fault| silences_broker(spec, &fault.effect));
-    if waits_for_fetcher {
-        missing.insert(fetcher_note.to_owned());
-    }
-
-    let metadata_note = "the loss of a voter's metadata with its disk. If a majority of the voters \
-        lose their disks, a real cluster can forget its topics.";
-    let has_combined_nodes = spec
-        .quorum
-        .voters
-        .iter()
-        .any(|voter| matches!(voter.node, Node::Broker(_)));
-    let loses_disk = summary.started_faults(spec).any(|fault| {
-        matches!(
-            fault.effect,
-            FaultEffect::Brokers(_, BrokerFault::Stop(spec::Stop::DiskLoss, _))
-        )
-    });
-    if has_combined_nodes && loses_disk {
-        missing.insert(metadata_note.to_owned());
-    }
-
-    let has_controller_fault = summary
-        .started_faults(spec)
-        .any(|fault| matches!(fault.effect, FaultEffect::Controller(..)));
-    let loses_rack = summary
-        .started_faults(spec)
-        .any(|fault| takes_out_rack(file, fault));
-    if loses_rack && spec.quorum.voters.is_empty() && !has_controller_fault {
-        let note = if spec.profile.controller.has_zookeeper() {
-            "the loss of ZooKeeper or the controller with the rack. Both are assumed to survive."
-        } else {
-            "the controller's loss. It is assumed to survive, unless you set controller.voters."
-        };
-        missing.insert(note.to_owned());
-    }
-
-    missing.extend(throttle_lists::note(
-        spec,
-        summary,
-        summary.started_faults(spec),
-    ));
-    missing
-}
-
-/// Whether a fault stops, pauses or cuts off a whole rack, and does not say on which side the controller is.
-fn takes_out_rack(file: &ScenarioFile, fault: &FaultSpec) -> bool {
-    let is_outage = match &fault.effect {
-        FaultEffect::Brokers(_, BrokerFault::Pause(_) | BrokerFault::Stop(..)) => true,
-        FaultEffect::Links { how, .. } => how.is_cut(),
-        _ => false,
-    };
-    let Some(table) = file.faults.iter().find(|table| table.name == fault.name) else {
-        return false;
-    };
-
-    let mut nodes = table.from.iter().chain(&table.to);
-    let names_controller = nodes
-        .clone()
-        .any(|node| matches!(node, file::Node::Controller));
-    let names_rack = table.rack.is_some() || nodes.any(|node| matches!(node, file::Node::Rack(_)));
-    is_outage && names_rack && !names_controller
-}
-
-/// Whether a broker stops responding to another, without closing their connection.
-fn silences_broker(spec: &ClusterSpec, effect: &FaultEffect) -> bool {
-    match effect {
-        FaultEffect::Brokers(
-            _,
-            BrokerFault::Pause(_) | BrokerFault::Stop(spec::Stop::PowerLoss(_), _),
-        ) => true,
-        FaultEffect::Links {
-            links,
-            how: impairment,
-            ..
-        } if impairment.is_cut() => {
-            let brokers = || spec.brokers.iter().map(|broker| Node::Broker(broker.id));
-            brokers().any(|from| brokers().any(|to| links.directions([&from, &to]).contains(&true)))
-        }
-        _ => false,
-    }
-}
 
 /// Returns the untested parts of the simulator that a run has used, as noun phrases.
 pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String> {

@@ -39,7 +39,6 @@ impl Status {
 /// An [`Observation`] with its judgement. It dereferences to the observation, which it never changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    #[serde(flatten)]
     observation: Observation,
     /// The word for the result in files.
     pub status: Status,

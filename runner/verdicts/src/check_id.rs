@@ -4,8 +4,8 @@
 //! decides how serious a failure is. The table at the end lists each [`Fact`]: a subject that needs no parameter.
 
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::ScenarioPart;
 use isrlab_scenarios::file::FaultKind;
+use isrlab_scenarios::{ScenarioPart, Simplification};
 use isrlab_sim::summary::MetricId;
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,8 @@ pub enum CheckKind {
     Setting,
     /// The settings in force in a real cluster are those that its files and the scenario say.
     Difference,
+    /// The run does not depend on something that is not simulated.
+    NotSimulated,
     /// Another condition without which a pass means less.
     Premise,
     /// Harm to clients that no expectation covers.
@@ -83,7 +85,7 @@ pub enum CheckId {
     Invariant(String),
     /// An `[[expect]]` table, by its index from 0. A search uses the index in the user's scenario.
     Expectation(usize),
-    /// A profile that the command has added, and to which no expectation applies, by its name.
+    /// A profile to which no expectation applies, by its name.
     Profile(String),
     /// A lag formula of the user, by its name.
     Formula(String),
@@ -95,6 +97,8 @@ pub enum CheckId {
     Part(ScenarioPart),
     /// An unused setting, by the name that `--allow` takes.
     Setting(String),
+    /// Something that is not simulated, and that a run has met.
+    NotSimulated(Simplification),
     /// A name of `--require` that no check has decided.
     Required(String),
     /// The harm that a row of [`MAIN_METRICS`](crate::harm::MAIN_METRICS) describes.
@@ -138,6 +142,7 @@ impl CheckId {
             Self::FaultKind(kind) => (Probe, kind.name()),
             Self::Part(part) => (Part, part.to_string()),
             Self::Setting(name) => (Setting, name.clone()),
+            Self::NotSimulated(missing) => (NotSimulated, missing.allowed_name().into()),
             Self::Required(name) => (
                 Completion,
                 format!("the required property {name} was not tested"),

@@ -20,7 +20,7 @@ pub struct Gate {
     /// The properties and invariants that must be tested and hold, whatever is expected or allowed.
     pub require: Vec<String>,
     /// The violations that do not fail: a name for [`Finding::is_named`], or `all`.
-    /// The name of an unused setting or part excuses only that.
+    /// The name of an unused setting or part, or of something that is not simulated, excuses only that.
     pub allow: Vec<String>,
 }
 
@@ -82,6 +82,9 @@ impl Gate {
             CheckId::Stored(_) => false,
             CheckId::Setting(name) => self.allow.contains(name),
             CheckId::Part(part) => self.allow.contains(&part.allowed_name()),
+            CheckId::NotSimulated(missing) => {
+                self.allow.iter().any(|name| name == missing.allowed_name())
+            }
             CheckId::Unconfirmed(property, _) => self.allows_in_model(property),
             _ => Finding::shown_by(observation).is_some_and(|finding| self.names(&finding)),
         }

@@ -114,10 +114,117 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (NotTested(Gap::ScenarioChanged), _) if policy.strictness != Strictness::Strict => {
             (NotApplicable, None)
         }
-        (NotTested(_), Part) if is_allowed() => (Passed, Some(Excuse::AllowedByName)),
+        (NotTested(_), Part | NotSimulated) if is_allowed() => {
+            (Passed, Some(Excuse::AllowedByName))
+        }
         (NotTested(_), _) if is_allowed() => (Tolerated, Some(Excuse::AllowedByName)),
         (NotTested(_), _) if is_test => (Incomplete, None),
         (NotTested(_), _) => (Skipped, None),
     };
     Judgement { outcome, excuse }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckId;
+    use {CheckKind::*, Observed::*, Outcome::*};
+
+    const VIOLATED: Observed = Violated(Foreseen::No);
+    const UNTESTED: Observed = NotTested(Gap::Premise);
+
+    /// Returns the outcomes in an exploration, in a test, and with `--strict`. The observation has the name `p`.
+    fn outcomes(kind: CheckKind, result: Observed, gate: &Gate, source: Source) -> [Outcome; 3] {
+        let observation = Observation {
+            kind,
+            ..Observation::new(CheckId::Model("p".into()), result, "")
+        };
+        [
+            Strictness::Exploration,
+            Strictness::Test,
+            Strictness::Strict,
+        ]
+        .map(|strictness| {
+            let policy = Policy {
+                gate: gate.clone(),
+                strictness,
+                source,
+            };
+            judge(&observation, &policy).outcome
+        })
+    }
+
+    fn gate(require: &[&str], allow: &[&str]) -> Gate {
+        let owned = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect();
+        Gate {
+            require: owned(require),
+            allow: owned(allow),
+        }
+    }
+
+    #[test]
+    fn a_test_demands_more_than_an_exploration() {
+        for (kind, result, wanted) in [
+            (Guarantee, Held, [Passed; 3]),
+            (Guarantee, VIOLATED, [Failed; 3]),
+            (Guarantee, Violated(Foreseen::Expected), [Tolerated; 3]),
+            (Guarantee, UNTESTED, [NotApplicable; 3]),
+            (AllowedLoss, VIOLATED, [Tolerated, Failed, Failed]),
+            (Expectation, UNTESTED, [Skipped, Incomplete, Incomplete]),
+            (NotSimulated, UNTESTED, [Skipped, Incomplete, Incomplete]),
+            (Completion, UNTESTED, [Incomplete; 3]),
+            (
+                Expectation,
+                NotTested(Gap::ScenarioChanged),
+                [NotApplicable, NotApplicable, Incomplete],
+            ),
+        ] {
+            let got = outcomes(kind, result, &Gate::default(), Source::Simulation);
+            assert_eq!(got, wanted, "{kind:?}, {result:?}");
+        }
+    }
+
+    #[test]
+    fn allowing_all_excuses_only_violations_in_a_simulation() {
+        let all = gate(&[], &["all"]);
+        assert_eq!(
+            outcomes(Guarantee, VIOLATED, &all, Source::Simulation),
+            [Tolerated; 3]
+        );
+        assert_eq!(
+            outcomes(Guarantee, VIOLATED, &all, Source::RealBrokers),
+            [Failed; 3]
+        );
+        assert_eq!(
+            outcomes(SelfCheck, VIOLATED, &all, Source::Simulation),
+            [Bug; 3]
+        );
+        assert_eq!(
+            outcomes(Expectation, UNTESTED, &all, Source::Simulation)[1],
+            Incomplete
+        );
+    }
+
+    #[test]
+    fn nothing_excuses_a_required_property() {
+        let required = gate(&["p"], &["all"]);
+        for foreseen in [Foreseen::No, Foreseen::Expected, Foreseen::KnownRisk] {
+            let got = outcomes(Guarantee, Violated(foreseen), &required, Source::Simulation);
+            assert_eq!(got, [Failed; 3]);
+        }
+    }
+
+    #[test]
+    fn a_known_risk_is_a_finding_only_of_the_fuzzer() {
+        let under = |source| {
+            outcomes(
+                Guarantee,
+                Violated(Foreseen::KnownRisk),
+                &Gate::default(),
+                source,
+            )
+        };
+        assert_eq!(under(Source::Simulation), [Tolerated; 3]);
+        assert_eq!(under(Source::Fuzzer), [Failed; 3]);
+    }
 }

@@ -13,6 +13,9 @@
 //! The key `of` names the *subject*, such as a partition or a *reader* (a mirror or a share group).
 //! An expectation is *dropped* if overrides have changed its built-in scenario. It then applies to no run.
 
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
 use isrlab_protocol::Profile;
 use isrlab_protocol::expression::{Expression, Quantity, Unit};
 use isrlab_protocol::formula::{Formula, ReaderKind};
@@ -69,6 +72,7 @@ pub(super) fn build(
     };
 
     let tables = blueprint.root.zip("expect", &blueprint.file.expectations);
+    let mut first_sentences = HashMap::new();
     let expectations = tables.enumerate().map(|(index, (table, at))| {
         if table.that.trim().contains(['\n', '\r']) {
             return at.refuse("that", "has a line break", "a sentence on one line");
@@ -88,7 +92,22 @@ pub(super) fn build(
             check => check?,
         };
 
+        let cannot_fail = match first_sentences.entry(without_sentence(table)) {
+            _ if check.is_always_true(given.as_ref()) => {
+                Some("its condition is true for every possible value, so it cannot fail".to_owned())
+            }
+            Entry::Occupied(first) => Some(format!(
+                "only its sentence differs from the expectation \"{}\", so it tests nothing more",
+                first.get()
+            )),
+            Entry::Vacant(entry) => {
+                entry.insert(&table.that);
+                None
+            }
+        };
+
         Ok(Expectation {
+            cannot_fail,
             index,
             sentence: table.that.clone(),
             under,
@@ -101,6 +120,18 @@ pub(super) fn build(
         })
     });
     expectations.collect()
+}
+
+/// Returns a text that is equal for two tables if they differ only in their sentences, and in the spaces of conditions.
+fn without_sentence(table: &Expect) -> String {
+    let compact = |text: &Option<String>| Some(text.as_ref()?.split_whitespace().collect());
+    let rest = Expect {
+        that: String::new(),
+        given: compact(&table.given),
+        holds: compact(&table.holds),
+        ..table.clone()
+    };
+    format!("{rest:?}")
 }
 
 /// Checks the names in the key `allow`.

@@ -4,10 +4,11 @@
 //! `recovery_ms` is at least 3 s. So each metric is read as an [`Interval`] of possible values, and a condition
 //! is true, false or unknown. Here `recovery_ms <= 2s` fails, and `recovery_ms <= 10s` is not tested.
 //!
-//! There are five ways to read a metric:
+//! There are six ways to read a metric:
 //!
 //! - [`range`] has the values that fit the run's measurement. A time that has not ended has no upper end.
 //! - [`counted`] has the values that count against a limit. A condition *fails* if it is false for them.
+//! - [`with_late_changes`] also counts the changes while the run settled. A condition fails if it is false then too.
 //! - [`proven`] also allows for what the run did not test. A condition *holds* only if it is true for them.
 //! - [`so_far`] takes an unfinished wait or a rising gauge at its last value. It decides no result.
 //! - [`eventual`] adds any rise after the end of the load to that.
@@ -16,7 +17,7 @@
 
 use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::history::Outages;
-use isrlab_sim::interval::{INFINITY, Interval};
+use isrlab_sim::interval::{INFINITY, Interval, is_always_true};
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::summary::metric::{self, Metric, MetricId, MetricReading, MetricValue};
 use itertools::Itertools;
@@ -88,6 +89,26 @@ impl ParsedCondition<RunQuantity> {
         Some(metric?.name)
     }
 
+    /// Whether the condition is true for every value that its metrics can have under `given`.
+    pub(super) fn is_always_true(&self, given: Option<&Self>) -> bool {
+        let premise = given.map(|given| &given.expression);
+        is_always_true(&self.expression, premise, |quantity| {
+            match quantity.metric() {
+                Some(metric) if MetricId::SIGNED.contains(&metric.id) => Interval::UNKNOWN,
+                Some(_) => Interval::NON_NEGATIVE,
+                None => Interval::UNDECIDED,
+            }
+        })
+    }
+
+    /// Returns the first operand of `&&` that fails as an expectation, with its text; `None` if the condition does not.
+    fn failure(&self, summary: &RunSummary) -> Option<(&str, &Expression<RunQuantity>)> {
+        [counted, with_late_changes].into_iter().find_map(|read| {
+            let fails = |part: &_| truth(part, summary, read) == Interval::FALSE;
+            fails(&self.expression).then(|| self.first_failing_clause(fails))
+        })
+    }
+
     /// Whether the run proves the condition. A condition can be neither proven nor [refuted](Self::is_refuted).
     pub(crate) fn is_proven(&self, summary: &RunSummary) -> bool {
         truth(&self.expression, summary, proven) == Interval::TRUE && !self.is_too_fine(summary)
@@ -120,27 +141,25 @@ impl ParsedCondition<RunQuantity> {
         margins(&self.expression, &read)
     }
 
-    /// Returns the text of the first operand of `&&` that fails; `None` unless the condition is refuted.
+    /// Returns the text of the first operand of `&&` that fails; `None` unless the condition fails.
     pub(super) fn failed_clause(&self, summary: &RunSummary) -> Option<&str> {
-        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
-        fails(&self.expression).then(|| self.first_failing_clause(fails).0)
+        self.failure(summary).map(|(text, _)| text)
     }
 
-    /// Returns the metrics in the first operand of `&&` that fails. The condition must be refuted.
+    /// Returns the metrics in the first operand of `&&` that fails; none unless the condition fails.
     pub(super) fn failed_metrics(&self, summary: &RunSummary) -> Vec<MetricId> {
-        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
-        let (_, clause) = self.first_failing_clause(fails);
-        let metrics = clause.quantities().filter_map(RunQuantity::metric);
+        let clause = self.failure(summary).map(|(_, clause)| clause);
+        let quantities = clause.into_iter().flat_map(Expression::quantities);
+        let metrics = quantities.filter_map(RunQuantity::metric);
         metrics.map(|metric| metric.id).collect()
     }
 
     /// Returns the value that the condition limits. If the condition fails, that is the value of the operand that fails.
     pub(super) fn measurement(&self, summary: &RunSummary) -> Option<Measurement> {
         let read = |quantity| truth(&Expression::Quantity(quantity), summary, counted);
-        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
-        if !fails(&self.expression) {
+        let Some((text, clause)) = self.failure(summary) else {
             return measurement(&self.text, &self.expression, &read);
-        }
+        };
 
         // Such a value means little without the remark in the evidence, for example that a broker never returns.
         let needs_remark = |metric: &Metric| {
@@ -149,9 +168,8 @@ impl ParsedCondition<RunQuantity> {
                 Some(MetricReading::Unfinished { .. } | MetricReading::Unacknowledged { .. })
             )
         };
-        let (text, clause) = self.first_failing_clause(fails);
         let mut metrics = clause.quantities().filter_map(RunQuantity::metric);
-        if metrics.any(needs_remark) {
+        if metrics.any(needs_remark) || !self.is_refuted(summary) {
             return None;
         }
         measurement(text, clause, &read)
@@ -205,11 +223,13 @@ impl ParsedCondition<RunQuantity> {
             .iter()
             .map(|metric| describe(metric, summary))
             .join(", ");
-        let fails = |part: &_| truth(part, summary, counted) == Interval::FALSE;
 
-        if fails(&self.expression) {
-            let (clause, _) = self.first_failing_clause(fails);
-            failure(&values, clause)
+        if let Some((clause, _)) = self.failure(summary) {
+            if self.is_refuted(summary) {
+                return failure(&values, clause);
+            }
+            let mut values = metrics.iter().map(|metric| describe_late(metric, summary));
+            failure(&values.join(", "), clause)
         } else if self.is_too_fine(summary) {
             (
                 ExpectationStatus::NotTested,
@@ -294,6 +314,25 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
     match metric.reading(summary) {
         Some(MetricReading::Unacknowledged { .. }) => Interval::exactly(high),
         _ => Interval(low, high),
+    }
+}
+
+/// Returns the count of changes after the run has settled, if the metric is one and has risen since the end of the load.
+fn late_count(metric: &Metric, summary: &RunSummary) -> Option<MetricValue> {
+    if !MetricId::CHANGES.contains(&metric.id) {
+        return None;
+    }
+    match metric.reading_after_load(summary)? {
+        MetricReading::Exact(value) if Some(value) != metric.value(summary) => Some(value),
+        _ => None,
+    }
+}
+
+/// Like [`counted`], with the changes while the run settled.
+fn with_late_changes(metric: &Metric, summary: &RunSummary) -> Interval {
+    match late_count(metric, summary) {
+        Some(value) => Interval::exactly(scaled(value)),
+        None => counted(metric, summary),
     }
 }
 
@@ -461,6 +500,14 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
                 records.offered
             )
         }
+    }
+}
+
+/// Like [`describe`], with the changes while the run settled.
+fn describe_late(metric: &Metric, summary: &RunSummary) -> String {
+    match late_count(metric, summary).zip(metric.value(summary)) {
+        Some((late, early)) => format!("{} = {late} ({early} when the load ended)", metric.name),
+        None => describe(metric, summary),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Evaluates the `[[expect]]` tables of a scenario against a run.
 //!
 //! During the run, an [`ExpectationObserver`] collects events and samples. Afterwards each [`Expectation`]
-//! compares them, or the run's summary, with its table. The result is an [`ExpectationResult`]: a [`ExpectationStatus`] and its
+//! compares them, or the run's summary, with its table. The result is an [`ExpectationResult`]: an [`ExpectationStatus`] and its
 //! *evidence*, which is a phrase such as `got isr_shrinks = 2, expected isr_shrinks == 0`.
 //!
 //! A *premise* is something that must happen for a check to test anything. Each type of check has its own,
@@ -60,6 +60,8 @@ pub struct Expectation {
     /// The producer, topic or partition in `of`.
     pub(crate) named_part: Option<(ScenarioPart, Subject)>,
     pub(crate) check: ExpectationTest,
+    /// Why no run can fail it, if that is so. It is then never tested.
+    pub(crate) cannot_fail: Option<String>,
     /// The place of the table in the file.
     pub(crate) span: SourceSpan,
 }
@@ -91,6 +93,20 @@ pub(crate) enum ExpectationTest {
         partition: PartitionIndex,
         at: SimTime,
     },
+}
+
+impl ExpectationTest {
+    /// Whether it is a condition that is true for every possible value.
+    pub(crate) fn is_always_true(&self, given: Option<&ParsedCondition<RunQuantity>>) -> bool {
+        match self {
+            // `given` reads the metrics of the whole cluster.
+            ExpectationTest::Metrics { condition, subset } => {
+                condition.is_always_true(given.filter(|_| subset.is_none()))
+            }
+            ExpectationTest::Sample(check) => check.is_always_true(),
+            _ => false,
+        }
+    }
 }
 
 /// The value of `violates` which says that all sampled properties hold.
@@ -382,7 +398,12 @@ impl Expectation {
         observer: &ExpectationObserver,
     ) -> ExpectationResult {
         let is_excused = self.given_excuses_failure(summary);
-        let (status, evidence) = self.compare(summary, observer);
+        let (status, evidence) = match (self.compare(summary, observer), &self.cannot_fail) {
+            ((ExpectationStatus::Held, _), Some(reason)) => {
+                (ExpectationStatus::NotTested, reason.clone())
+            }
+            (result, _) => result,
+        };
 
         // An unmet premise voids a pass. A failure stands unless `given` excuses it.
         let (status, evidence) = match self.unmet_premise(summary) {

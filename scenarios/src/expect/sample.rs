@@ -10,7 +10,7 @@ use isrlab_protocol::expression::{Quantity, Unit};
 use isrlab_protocol::formula::{Formula, ReaderKind};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, LagParts, LagSample, PartitionIndex, Sample};
-use isrlab_sim::interval::Interval;
+use isrlab_sim::interval::{Interval, is_always_true};
 use itertools::Itertools;
 
 use self::SampleQuantity::*;
@@ -163,6 +163,19 @@ pub(super) struct SampleResult {
 }
 
 impl SampleCheck {
+    /// Whether the condition is true for every value that its quantities can have.
+    pub(super) fn is_always_true(&self) -> bool {
+        use SampleQuantity::{Backlog, IsrSize, Leo};
+        is_always_true(&self.condition.expression, None, |sampled| {
+            match sampled.quantity {
+                IsrSize | Leo | Backlog => Interval::NON_NEGATIVE,
+                _ if sampled.unit() == Unit::Condition => Interval::UNDECIDED,
+                // These can be negative or unknown, and an unknown value fails.
+                _ => Interval::UNKNOWN,
+            }
+        })
+    }
+
     /// Checks the condition, which holds only if it is known to be true.
     /// Returns `None` unless the event is a sample of the subject.
     pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<SampleResult> {

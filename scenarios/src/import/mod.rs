@@ -4,7 +4,7 @@
 //!
 //! 1. [`read`] parses the files into nodes and clients.
 //! 2. [`resolve`] finds the value of each setting that is in force on its [readers](crate::kafka::Readers).
-//! 3. [`compare`] applies those values to the scenario, and reports the differences that keep `--strict` from passing.
+//! 3. [`compare`] applies those values to the scenario, and reports the differences that keep a test from passing.
 //!
 //! A file contains either Java properties ([`java`]) or a [`dump`]: settings that Kafka has logged at startup, or that
 //! `kafka-configs --describe` has printed.

@@ -3,9 +3,13 @@
 //! A record is *late* if it waits for longer than the outage threshold plus `linger.ms`. The whole wait of a late
 //! record is an *outage*, and outages that overlap are merged. For example, late records that wait from 5 s to 8 s and
 //! from 6 s to 9 s make one outage of 4 s. `waits.rs` finds the outages, and this file stores them.
+//!
+//! If all waiting records fail together, none waits until the next is offered. That gap is no recovery, so it does not
+//! split an outage: see `Outages::close_gaps`.
 
 use std::cmp::Ordering;
 
+use super::ProducerFindings;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
 use isrlab_protocol::client::Shortage;
@@ -27,8 +31,8 @@ pub struct Outage {
     pub wait_max: SimDuration,
     /// Why `send` blocked for some of the records. If both reasons apply, it is the memory.
     pub blocked_by: Option<Shortage>,
-    /// Whether the last wait was that of a failed or lost record.
-    pub ends_in_failure: bool,
+    /// Whether its last records failed or were lost, and the next record of their stream was not done on time.
+    pub is_unresolved: bool,
 }
 
 impl Outage {
@@ -82,10 +86,10 @@ impl Timeline {
             wait_max: sum.wait_max.max(other.wait_max),
             // The order of `Shortage` lets memory win over metadata.
             blocked_by: sum.blocked_by.max(other.blocked_by),
-            ends_in_failure: match sum.until.cmp(&other.until) {
-                Ordering::Less => other.ends_in_failure,
-                Ordering::Equal => sum.ends_in_failure && other.ends_in_failure,
-                Ordering::Greater => sum.ends_in_failure,
+            is_unresolved: match sum.until.cmp(&other.until) {
+                Ordering::Less => other.is_unresolved,
+                Ordering::Equal => sum.is_unresolved && other.is_unresolved,
+                Ordering::Greater => sum.is_unresolved,
             },
         };
 
@@ -126,20 +130,21 @@ impl Timeline {
             .sum()
     }
 
-    /// Returns the gaps of at most `length_max` between an outage that ends in a failure and the next outage.
-    fn gaps_after_failures(&self, length_max: SimDuration) -> Timeline {
+    /// Whether the listed outages cover the whole period.
+    fn covers(&self, period: &Outage) -> bool {
+        self.overlap(period) == period.length()
+    }
+
+    /// Returns the gap between each [unresolved](Outage::is_unresolved) outage and the next one.
+    fn unresolved_gaps(&self) -> impl Iterator<Item = Outage> {
         let pairs = self.listed.iter().zip(self.listed.iter().skip(1));
-        let gaps = pairs
-            .filter(|(earlier, _)| earlier.ends_in_failure)
+        pairs
+            .filter(|(earlier, _)| earlier.is_unresolved)
             .map(|(earlier, later)| Outage {
                 from: earlier.until,
                 until: later.from,
                 ..Outage::default()
-            });
-        Timeline {
-            listed: gaps.filter(|gap| gap.length() <= length_max).collect(),
-            omitted: SimDuration::ZERO,
-        }
+            })
     }
 
     pub(super) fn add_all(&mut self, other: &Timeline) {
@@ -226,7 +231,35 @@ impl Outages {
     /// The reason why a limit is not tested, if it holds only because the load missed a period.
     pub const MISSED: &str = "the load missed a period that could have broken the limit: a partition could not \
         commit, and for some of that time no record waited there. The load must run then, and reach each partition \
-        every second, as with partition = \"round-robin\". Its records must not all time out";
+        every second, as with partition = \"round-robin\"";
+
+    /// Joins each [unresolved](Outage::is_unresolved) outage with the next one, if no write can have succeeded between
+    /// them. That is so if the partition was [impaired](Self::impaired) throughout. It is also assumed for one
+    /// producer, if its next record came within the threshold and was late too.
+    pub(super) fn close_gaps(&mut self, producers: &mut [ProducerFindings]) {
+        let impaired = &self.impaired.partitions;
+        for producer in producers {
+            let mut gaps = Vec::new();
+            for &(partition, ref timeline) in &producer.waits.by_partition {
+                let own = timeline.unresolved_gaps().filter(|gap| {
+                    gap.length() <= self.threshold || impaired[partition].covers(gap)
+                });
+                gaps.extend(own.map(|gap| (partition, gap)));
+            }
+            for (partition, gap) in gaps {
+                producer.waits.add_outage(partition, gap);
+                self.observed.add(partition, gap);
+            }
+        }
+
+        // The next outage of a partition can be that of another producer.
+        for (partition, impaired) in PartitionIndex::enumerate(impaired) {
+            let gaps = self.observed.partitions[partition].unresolved_gaps();
+            for gap in gaps.filter(|gap| impaired.covers(gap)).collect::<Vec<_>>() {
+                self.observed.add(partition, gap);
+            }
+        }
+    }
 
     /// Returns the [impaired](Self::impaired) periods that the load missed. Those that are no longer listed all count.
     ///
@@ -259,14 +292,10 @@ impl Outages {
     }
 
     /// Returns the observed outages together with the periods that the load [missed](Self::missed).
-    ///
-    /// If all waiting records fail together, no record waits until the next is offered. Such a gap splits an outage,
-    /// although the partition has not recovered. So it counts as missed too.
     pub fn with_missed(&self) -> Timelines {
         let mut all = self.observed.clone();
         for (timeline, impaired) in all.partitions.iter_mut().zip(&self.impaired.partitions) {
-            let mut missed = self.missed_periods(impaired, timeline);
-            missed.add_all(&timeline.gaps_after_failures(self.threshold));
+            let missed = self.missed_periods(impaired, timeline);
             timeline.add_all(&missed);
             all.cluster.add_all(&missed);
         }

@@ -65,7 +65,7 @@ fn time_until_false(holds_after: impl Fn(TimeMs) -> bool) -> Option<TimeMs> {
 }
 
 /// Whether the follower in `slot` is paused, down, stalled or cut off from its leader.
-fn is_unable_to_fetch(
+pub(super) fn is_unable_to_fetch(
     view: &View<'_>,
     partition: PartitionIndex,
     slot: ReplicaSlot,

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use super::availability::is_unable_to_fetch;
 use super::{Monitor, REJOIN_TIME, View};
 use crate::engine::{SimDuration, SimTime};
-use crate::summary::Growth;
+use crate::spec::ClusterSpec;
+use crate::summary::{Growth, LaggingReplica};
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::records::Records;
 
@@ -25,6 +27,37 @@ pub(super) struct BacklogReadings {
     may_peak: bool,
     /// The records that all replicas outside their ISRs lack, also on stopped brokers.
     lag: Growth,
+    /// The same for each broker.
+    brokers: Vec<BrokerLag>,
+}
+
+/// The lag of one broker's replicas over time. A broker that is stopped or cut off is not behind.
+#[derive(Clone, Debug, Default)]
+struct BrokerLag {
+    /// Its fetches end with their script, which counts as a fault.
+    has_scripted_fetches: bool,
+    latest: LagReading,
+    growth: Growth,
+}
+
+/// The records that the replicas of one broker lack in one reading, if they are outside their ISRs.
+#[derive(Clone, Copy, Debug, Default)]
+struct LagReading {
+    /// The sum over the replicas that can fetch.
+    fetching: i64,
+    /// The sum over the others.
+    blocked: i64,
+    /// The largest lag of a replica that can fetch, and its partition.
+    worst: Option<(i64, PartitionIndex)>,
+}
+
+impl LagReading {
+    fn add_fetching(&mut self, partition: PartitionIndex, lag: i64) {
+        self.fetching = self.fetching.saturating_add(lag);
+        if self.worst.is_none_or(|(worst, _)| lag > worst) {
+            self.worst = Some((lag, partition));
+        }
+    }
 }
 
 impl BacklogReadings {
@@ -35,9 +68,44 @@ impl BacklogReadings {
         }
     }
 
-    pub(crate) fn new(duration: SimDuration) -> Self {
+    /// Adds the latest reading of each broker. Returns the first that falls further behind, and its worst partition.
+    fn add_readings(&mut self, now: SimTime) -> Option<(BrokerIndex, PartitionIndex)> {
+        let mut falling_behind = None;
+        for (
+            broker,
+            BrokerLag {
+                latest: lag,
+                growth,
+                ..
+            },
+        ) in (0..).zip(&mut self.brokers)
+        {
+            // A broker that returns is compared with its last reading while it was away.
+            let is_behind = lag.fetching > 0;
+            growth.add(
+                now,
+                if is_behind { lag.fetching } else { lag.blocked },
+                is_behind,
+            );
+
+            if growth.is_longest() && growth.change_per_s() > 0.0 {
+                let worst = lag
+                    .worst
+                    .map(|(_, partition)| (BrokerIndex(broker), partition));
+                falling_behind = falling_behind.or(worst);
+            }
+        }
+        falling_behind
+    }
+
+    pub(crate) fn new(spec: &ClusterSpec) -> Self {
+        let brokers = spec.brokers.iter().map(|broker| BrokerLag {
+            has_scripted_fetches: broker.fetch_arrivals.is_some(),
+            ..BrokerLag::default()
+        });
         BacklogReadings {
-            interval: (duration / READINGS).max(SimDuration::from_millis(1)),
+            interval: (spec.duration / READINGS).max(SimDuration::from_millis(1)),
+            brokers: brokers.collect(),
             may_peak: true,
             ..BacklogReadings::default()
         }
@@ -69,7 +137,10 @@ impl Monitor {
             .collect();
         let mut replicas = 0;
         let mut bytes = 0u64;
-        let mut lag = 0i64;
+        let brokers = &mut self.backlog.brokers;
+        for broker in brokers.iter_mut() {
+            broker.latest = LagReading::default();
+        }
 
         for partition in view.partitions() {
             let record = &self.partitions[partition];
@@ -85,14 +156,21 @@ impl Monitor {
                     continue;
                 }
 
-                // `lag` includes stopped brokers but no pending moves. For `bytes` it is the other way round.
+                // The lag includes stopped brokers but no pending moves. For `bytes` it is the other way round.
                 // The lag of a follower that keeps up is only the records in flight, and does not grow.
                 let keeps_up = record.membership.has_read_to_end(slot)
                     && view.has_fetched_since(partition, slot, now - REJOIN_TIME);
                 if record.replicas.contains(slot) && !keeps_up {
-                    lag = lag.saturating_add(
-                        view.follower_lag(view.latest_log(partition), view.replica_on(host)),
-                    );
+                    let lag = view.follower_lag(view.latest_log(partition), view.replica_on(host));
+                    let leader = view.config.partitions[partition].hosts[record.latest];
+                    let of_broker = &mut brokers[host.broker.index()];
+                    if of_broker.has_scripted_fetches
+                        || is_unable_to_fetch(view, partition, slot, leader)
+                    {
+                        of_broker.latest.blocked = of_broker.latest.blocked.saturating_add(lag);
+                    } else {
+                        of_broker.latest.add_fetching(partition, lag);
+                    }
                 }
 
                 // A restarted broker can fetch before it serves requests.
@@ -114,6 +192,17 @@ impl Monitor {
         }
 
         let backlog = &mut self.backlog;
+        let falling_behind = backlog.add_readings(now);
+        self.stats.falling_behind = falling_behind.map(|(broker, partition)| LaggingReplica {
+            partition,
+            broker: self.ids[broker],
+        });
+
+        let parts = backlog
+            .brokers
+            .iter()
+            .flat_map(|broker| [broker.latest.fetching, broker.latest.blocked]);
+        let lag = parts.fold(0, i64::saturating_add);
         let is_behind = lag > 0;
         backlog.lag.add(now, lag, is_behind);
         self.stats.is_follower_lag_growing = backlog.lag.change_per_s() > 0.0;

@@ -224,7 +224,7 @@ impl Monitor {
         Monitor {
             stats,
             exposure: Tracker::new(spec, partitions.len(), &lags.readers),
-            backlog: catch_up::BacklogReadings::new(spec.duration),
+            backlog: catch_up::BacklogReadings::new(spec),
             checks_properties: spec.checks_properties,
             outage_threshold: spec.outage_threshold,
             invariants: InvariantChecker::new(spec, partitions.len()),

@@ -5,6 +5,7 @@
 //! and a limit of 30 s, every ISR must be complete again 30 s after the faults.
 
 use crate::engine::SimDuration;
+use crate::interval::{INFINITY, Interval, is_always_true};
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::expression::{Expression, Operator, Quantity, Unit};
 
@@ -138,6 +139,20 @@ impl InvariantSpec {
             .as_ref()?
             .evaluate(&|_| lag_time_max.as_millis());
         Some(SimDuration::from_millis(millis.max(0) as u64))
+    }
+
+    /// Whether its condition is true for every possible value, so that it tests nothing.
+    pub fn cannot_fail(&self) -> bool {
+        use StateQuantity::{Leader, Offset};
+        is_always_true(
+            &self.condition,
+            self.premise.as_ref(),
+            |variable| match variable {
+                _ if variable.unit() == Unit::Condition => Interval::UNDECIDED,
+                InvariantVariable::State(Leader | Offset) => Interval(-1, INFINITY),
+                _ => Interval::NON_NEGATIVE,
+            },
+        )
     }
 
     /// Whether it reads `writable`.

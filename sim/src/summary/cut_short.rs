@@ -30,6 +30,8 @@ pub enum CutShort {
     Backlog(String),
     /// This reader was still falling behind when the load ended.
     GrowingBacklog(String),
+    /// A running replica was still falling behind when the load ended.
+    GrowingLag(LaggingReplica),
     /// The metric with this name met a limit only because it was read at the end of the load.
     Rising(&'static str),
     /// The controller did not hear from the broker with this `broker.id`, and did not end its session.
@@ -40,6 +42,15 @@ pub enum CutShort {
     NoMajority,
 }
 
+/// The replica that is furthest behind, on a broker whose replicas fall further behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LaggingReplica {
+    /// The partition of the replica.
+    pub partition: PartitionIndex,
+    /// The `broker.id` of its broker.
+    pub broker: i32,
+}
+
 impl CutShort {
     /// Returns the affected partition; `None` if the reason is not about one.
     pub fn partition(&self) -> Option<PartitionIndex> {
@@ -48,7 +59,8 @@ impl CutShort {
             | CutShort::IsrShrank(partition, _)
             | CutShort::Reassignment(partition)
             | CutShort::Outage(partition)
-            | CutShort::NoLeader(partition) => Some(partition),
+            | CutShort::NoLeader(partition)
+            | CutShort::GrowingLag(LaggingReplica { partition, .. }) => Some(partition),
             CutShort::Records
             | CutShort::Fault(..)
             | CutShort::NoMajority

@@ -20,7 +20,7 @@ mod subset;
 
 pub use backlog::{Backlog, BacklogState};
 pub use bottleneck::{Bottleneck, LimitKind};
-pub use cut_short::CutShort;
+pub use cut_short::{CutShort, LaggingReplica};
 pub use exposure::{Exposure, FaultExposure};
 pub(crate) use growth::Growth;
 pub use invariant::{InvariantResult, InvariantViolation};
@@ -73,6 +73,8 @@ pub struct RunSummary {
     pub last_fault: Option<SimTime>,
     /// The brokers that a fault has stopped, and that nothing will start again.
     pub brokers_down_for_good: Vec<DownForGood>,
+    /// Whether a majority of the voters had empty disks at the same time.
+    pub has_lost_metadata: bool,
     /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
     pub duration_ns: u64,
     /// Events handled.
@@ -113,6 +115,8 @@ pub struct RunSummary {
     /// Whether the replicas outside their ISRs were falling further behind.
     /// Their lag is measured like the growth of a [`Backlog`].
     pub is_follower_lag_growing: bool,
+    /// Set if replicas outside their ISRs fall further behind, although no fault keeps them from fetching.
+    pub falling_behind: Option<LaggingReplica>,
 
     /// Requests that producers created.
     pub requests: u64,

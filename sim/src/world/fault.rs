@@ -959,6 +959,10 @@ impl Cluster {
         let has_effect = self.broker(affected, observer, |broker, cx| {
             broker.crash(disk, restart_after, cx)
         });
+        if has_effect && how == Stop::DiskLoss {
+            let node = Node::Broker(self.spec.brokers[affected].id);
+            self.quorum.on_disk_loss(&self.spec.quorum, &node);
+        }
 
         // Deliver the pending notifications of closed connections. They only free the simulator's state and are not
         // real network traffic, so hide them from the observer.

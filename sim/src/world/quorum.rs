@@ -52,6 +52,10 @@ pub(super) struct Quorum {
     active: usize,
     /// The process of each voter. Voters that are brokers do not use their entry.
     dedicated: Vec<Process>,
+    /// Whether each voter has lost its disk, and has not reached an active controller since.
+    has_empty_disk: Vec<bool>,
+    /// Whether that was ever true of a majority. The simulated controller keeps its metadata even then.
+    pub has_lost_metadata: bool,
     /// The state in the latest event.
     reported: Option<QuorumState>,
     random: RandomStream,
@@ -65,6 +69,8 @@ impl Quorum {
             phase: Phase::Active,
             active: spec.first_active.unwrap_or(drawn),
             dedicated: vec![Process::default(); spec.voters.len()],
+            has_empty_disk: vec![false; spec.voters.len()],
+            has_lost_metadata: false,
             reported: None,
             random,
         }
@@ -73,6 +79,14 @@ impl Quorum {
     /// Whether a controller can be active. That is always so without voters.
     pub(super) fn has_active(&self) -> bool {
         self.phase == Phase::Active
+    }
+
+    /// Records that a node has lost its disk. That matters only if it is a voter.
+    pub(super) fn on_disk_loss(&mut self, spec: &QuorumSpec, node: &Node) {
+        if let Some(voter) = spec.voters.iter().position(|voter| voter.node == *node) {
+            self.has_empty_disk[voter] = true;
+            self.has_lost_metadata |= spec.has_majority(|voter, _| self.has_empty_disk[voter]);
+        }
     }
 
     pub(super) fn lacks_majority(&self) -> bool {
@@ -121,7 +135,8 @@ impl Cluster {
 
         let mut has_effect = false;
         let voters = &self.spec.quorum.voters;
-        for (voter, process) in voters.iter().zip(&mut self.quorum.dedicated) {
+        for (index, voter) in voters.iter().enumerate() {
+            let process = &mut self.quorum.dedicated[index];
             if !voter.faults.contains(&fault.name) {
                 continue;
             }
@@ -141,6 +156,9 @@ impl Cluster {
                         paused_until: now,
                         was_shut_down: how == Stop::Shutdown,
                     };
+                    if how == Stop::DiskLoss {
+                        self.quorum.on_disk_loss(&self.spec.quorum, &voter.node);
+                    }
                     if let Some(at) = ready_at {
                         self.environment
                             .scheduler
@@ -225,6 +243,13 @@ impl Cluster {
         }
 
         self.report_quorum(&candidates, observer);
+
+        // A running voter copies the metadata from the active one.
+        if self.quorum.has_active() {
+            for &voter in &candidates {
+                self.quorum.has_empty_disk[voter] = false;
+            }
+        }
     }
 
     /// Returns the phase that begins now, and draws its length. Returns `None` if the current phase continues.

@@ -55,6 +55,7 @@ impl Cluster {
         summary.lag.own_violations = self.environment.monitor.own_formula_violations();
 
         summary.last_fault = self.last_fault;
+        summary.has_lost_metadata = self.quorum.has_lost_metadata;
         summary.brokers_down_for_good = self
             .never_restarted
             .iter()

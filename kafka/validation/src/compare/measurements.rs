@@ -299,7 +299,7 @@ mod tests {
                 until,
                 wait_max: until - from,
                 blocked_by: None,
-                ends_in_failure: false,
+                is_unresolved: false,
             };
             let mut outages = Timelines::new(1);
             outages.add(PartitionIndex(0), outage);

@@ -6,7 +6,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
+use isrlab_checker::{Checker, PropertyReport, Report, Verdict};
 use isrlab_protocol::Profile;
 use itertools::Itertools;
 
@@ -130,12 +130,9 @@ impl Finding {
     /// Whether the finding makes the command fail, whatever the other searches find.
     pub(super) fn fails(&self, request: &CheckRequest) -> bool {
         let name = self.name();
-        let is_expected = request.expects(name, &self.compare());
+        let is_listed = request.expects(name, &self.compare()) || self.excuse(request).is_some();
         self.verdict == Verdict::Violated
-            && request.kind_of(name, self.counter.info.kind) == PropertyKind::Guarantee
-            && !(is_expected
-                || request.gate.allows_in_model(name)
-                || self.excuse(request).is_some())
+            && request.fails_on(name, self.counter.info.kind, is_listed)
     }
 
     pub(super) fn name_and_statement(&self) -> (&str, &str) {

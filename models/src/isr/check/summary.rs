@@ -143,7 +143,7 @@ fn unconfirmed(results: &ModelCheckResults) -> impl Iterator<Item = String> {
         if is_about(COMMITS_RESUME) && cell.unit.is_some() {
             return format!(
                 "Not confirmed: {} may violate {property}. The rule counts records, so its bound needs a minimum \
-                 rate of appends. But a stalled producer stops appending. To accept that risk, run without --strict.",
+                 rate of appends. But a stalled producer stops appending. To accept that risk, add --allow {property}.",
                 cell.profile,
                 property = cell.property
             );

@@ -9,11 +9,11 @@
 
 use isrlab_checker::trace::Trace;
 use isrlab_protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet, UNKNOWN_OFFSET};
-use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectedEvents, Fault, FaultKind, Link,
     PartitionChange, Producer, ScenarioFile, Settings, TimerPhases, Topic, TopicStart,
 };
+use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::Itertools;
@@ -157,6 +157,7 @@ fn scenario_file(
         title: format!("{title} {name}"),
         about: Some(describe_run(&trace, schedule, &numbers, timing)),
         duration: micros(timing.end),
+        seed: Some(Scenario::DEFAULT_SEED),
         // The followers stop fetching after the last step.
         open_ended: Some(true),
         timer_phases: Some(TimerPhases::Fixed),

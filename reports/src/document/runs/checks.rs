@@ -7,8 +7,10 @@
 use std::cmp::Reverse;
 
 use isrlab_protocol::properties::Property;
+use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
-    Check, CheckId, CheckKind, CheckTotal, Excuse, Fact, Observed, Outcome, PlanResults, Status,
+    Check, CheckId, CheckKind, CheckTotal, Excuse, Fact, Measurement, Observed, Outcome,
+    PlanResults, Status,
 };
 use isrlab_sim::event::Cause;
 use itertools::{Itertools, chain};
@@ -153,7 +155,7 @@ pub(super) fn held(results: &PlanResults, problems: &[Problem<'_>]) -> Vec<Entry
         same_kind.count()
     };
 
-    let mut lines = users_lines(&held);
+    let mut lines = users_lines(results, &held);
     if is_too_long(results, &lines) {
         let counts = [
             (count(CheckKind::Expectation), "expectation"),
@@ -195,7 +197,7 @@ fn is_provisional(results: &PlanResults, group: &Group<'_>) -> bool {
 pub(super) fn held_so_far(results: &PlanResults, problems: &[Problem<'_>]) -> Vec<String> {
     let mut held = held_groups(results, problems);
     held.retain(|group| is_provisional(results, group));
-    let lines = users_lines(&held);
+    let lines = users_lines(results, &held);
     if lines.len() > HELD_LINES_MAX {
         return vec![format!(
             "{} held so far",
@@ -212,21 +214,21 @@ pub(super) fn list_counts<const N: usize>(counts: [(usize, &str); N]) -> String 
 }
 
 /// Describes each expectation and invariant among the `held` groups.
-fn users_lines(held: &[Group<'_>]) -> Vec<String> {
+fn users_lines(results: &PlanResults, held: &[Group<'_>]) -> Vec<String> {
     // The totals are in the order of the cells, but a sentence can refer to the one before it in the file.
     let in_order = held
         .iter()
         .sorted_by_key(|group| group.check().id.expectation());
     let lines = in_order.filter_map(|group| match group.check().kind {
         CheckKind::Invariant => Some(format!("the invariant {} held", group.check().name)),
-        CheckKind::Expectation => Some(expectation_line(group)),
+        CheckKind::Expectation => Some(expectation_line(results, group)),
         _ => None,
     });
     lines.collect()
 }
 
 /// Returns the sentence of an expectation that held, with the value that came closest to its limit.
-fn expectation_line(group: &Group<'_>) -> String {
+fn expectation_line(results: &PlanResults, group: &Group<'_>) -> String {
     let check = &group.quoted().check;
     let Some(measurement) = &check.measurement else {
         return check.name.clone();
@@ -238,8 +240,22 @@ fn expectation_line(group: &Group<'_>) -> String {
     } else {
         Among::OneRun
     };
-    let value = wording::measurement(measurement, &check.name, among);
+    let value = match shown_measurement(results, group) {
+        Some(shown) => wording::shown_and_closest(shown, measurement, &check.name, runs),
+        None => wording::measurement(measurement, &check.name, among),
+    };
     format!("{}: {value}", check.name)
+}
+
+/// Returns the value of an expectation in the run that is shown, if further seeds of its only profile have run too.
+fn shown_measurement<'a>(results: &'a PlanResults, group: &Group<'_>) -> Option<&'a Measurement> {
+    let [total] = group.totals[..] else {
+        return None;
+    };
+    let trial = results.trial.as_ref().filter(|_| total.runs > 1)?;
+    let checks = &trial.shown_runs()[total.cell?].checks;
+    let shown = checks.iter().find(|check| check.id == total.check.id)?;
+    shown.measurement.as_deref()
 }
 
 /// Builds the section for `--verbose` that names what [`held`] only counts.
@@ -247,7 +263,7 @@ pub(super) fn section(results: &PlanResults, problems: &[Problem<'_>]) -> Sectio
     let held = held_groups(results, problems);
     let item = |mark, text| Item::new(mark, text, Vec::new());
 
-    let mut lines = users_lines(&held);
+    let mut lines = users_lines(results, &held);
     if !is_too_long(results, &lines) {
         lines.clear();
     }
@@ -416,11 +432,16 @@ pub(super) fn verdict(results: &PlanResults, problems: &[Problem<'_>]) -> Headli
         .iter()
         .partition(|problem| problem.main.is_expected());
     let shown = expected.iter().map(|problem| demonstrated(&problem.main));
+    let plan = &results.plan;
+    let is_exploration = matches!(plan.kind, CommandKind::Replay | CommandKind::Sweep)
+        && !plan.strictness().is_test();
     let reason = match listed(shown.unique()) {
+        names if names.is_empty() && is_exploration => "nothing was expected".to_owned(),
         names if names.is_empty() => names,
         names => format!("the scenario showed {names}"),
     };
     Headline {
+        is_exploration,
         warnings: warnings.len(),
         ..Headline::new(outcome, reason)
     }

@@ -25,7 +25,7 @@ mod timestamps;
 
 use isrlab_protocol::profile::Fix;
 use isrlab_runner::folder::{Folder, REPORT_FILE};
-use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Plan, PlanResults, VERSION};
+use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Plan, PlanResults, TrialEnd, VERSION};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -438,7 +438,11 @@ fn scope(results: &PlanResults) -> String {
     let profiles = profiles(plan) + &changed_bugs(plan);
     if plan.axes.is_empty() {
         let length = human::length(plan.scenario.duration());
-        let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
+        let judged = results.seeds_judged();
+        let mut seeds = human::seeds(judged.first, judged.count);
+        if judged != plan.seeds {
+            seeds += &format!(", showing seed {}", plan.seeds.first);
+        }
         return format!("{profiles}, {length} of virtual time, {seeds}");
     }
 
@@ -457,10 +461,14 @@ fn scope(results: &PlanResults) -> String {
 /// Returns the sentences about the simulator, the load and the clients without which the results could mislead.
 fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
     let plan = &results.plan;
+    // Unless it is allowed, each of these has an entry among the checks.
     let missing = results
-        .not_simulated
-        .iter()
-        .map(|feature| format!("Not simulated: {feature}"));
+        .of_kind(CheckKind::NotSimulated)
+        .map(|total| &total.check);
+    let missing = missing
+        .filter(|check| check.excuse.is_some())
+        .map(|check| format!("Not simulated: {}. {}", check.name, check.evidence))
+        .unique_by(String::clone);
     let parts = results.not_validated.iter().join(", ");
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
 
@@ -478,6 +486,7 @@ fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
     let faults = problems::occasional_faults(results);
     let unused = problems::allowed_parts(results);
     chain!(
+        missing_seeds(results),
         faults,
         unused,
         missing,
@@ -485,6 +494,21 @@ fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
         rates,
         clients::differences(specs)
     )
+}
+
+/// Says that a test has fewer seeds than usual, and how to run them all.
+fn missing_seeds(results: &PlanResults) -> Option<String> {
+    let planned = results.plan.trial?.count;
+    match &results.trial {
+        Some(trial) if trial.end == TrialEnd::OutOfBudget => Some(format!(
+            "Only {} of {planned} seeds ran, because these runs are large. --seeds {planned} runs them all.",
+            trial.seeds.count
+        )),
+        None if results.is_complete() => Some(format!(
+            "This shows one seed. The command isrlab replay tries {planned} seeds of this test, so its verdict can differ."
+        )),
+        _ => None,
+    }
 }
 
 /// States that simulated runs are deterministic.

@@ -214,12 +214,14 @@ pub(super) fn which_cells(results: &PlanResults, group: &Group<'_>) -> String {
 
 /// Returns a sentence for each fault that happened in some seeds of a cell, but not in all.
 pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
-    let seeds = results.plan.seeds.count;
+    let seeds = results.seeds_judged().count;
     let occasional = groups(results, |total| {
         let cell = total.cell.and_then(|cell| results.cell(cell));
         total.check.kind == CheckKind::Fault
             && total.check.status == Status::Held
-            && cell.is_some_and(|cell| total.runs < cell.runs)
+            && cell.is_some_and(|cell| {
+                total.runs < results.trial.as_ref().map_or(cell.runs, |_| seeds)
+            })
     });
 
     let sentences = occasional.iter().map(|group| {
@@ -321,8 +323,10 @@ fn why(check: &Check) -> String {
             text += &format!(" With {setting}, Kafka promises nothing for these records.");
         }
     }
-    if check.kind == CheckKind::AllowedLoss && check.status == Status::Violated {
+    if check.excuse == Some(Excuse::AllowedBySettings) {
         text += " --strict fails on such a loss.";
+    } else if check.kind == CheckKind::AllowedLoss && check.outcome.is_failure() {
+        text += " A test fails on such a loss.";
     }
     text
 }
@@ -357,8 +361,12 @@ pub(super) fn add_evidence(
         // After a sentence, "with seed 2" would read as a part of it.
         let which = runs(results, total);
         let needs_break = total.check.measurement.is_none() && which.starts_with(' ');
-        let separator = if needs_break { ";" } else { "" };
-        let line = wording::observed(&total.check) + separator + &which;
+        let observed = wording::observed(&total.check);
+        let line = if needs_break {
+            format!("{};{which}", observed.trim_end_matches('.'))
+        } else {
+            observed + &which
+        };
         let line = line.trim_start_matches([' ', ';']).to_owned();
         (line, &total.profile)
     });
@@ -389,7 +397,7 @@ pub(super) fn add_evidence(
 /// The [`WhichRuns`] of a replay or a sweep: the combination, the seed, and the number of seeds with that result.
 pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> String {
     let plan = &results.plan;
-    let seeds = plan.seeds.count;
+    let seeds = results.seeds_judged().count;
     let is_failure = total.outcome.is_failure();
     // If no seed tested a check, the reason is not about one of them.
     let is_about_seed =
@@ -411,7 +419,9 @@ pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> Strin
     }
     if seed.is_some() {
         let share = format!("{} of {} seeds", count(total.runs), count(seeds));
-        text += &if is_failure {
+        text += &if is_failure && results.trial.is_some() {
+            ", the first that failed".to_owned()
+        } else if is_failure {
             format!("; {share} failed")
         } else {
             format!("; in {share}")

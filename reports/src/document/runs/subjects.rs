@@ -115,7 +115,7 @@ pub(super) fn section(results: &PlanResults) -> Section {
     let rows = rows(results);
     let mut blocks = Vec::new();
     if !rows.is_empty() {
-        let seeds = match results.plan.seeds.count {
+        let seeds = match results.seeds_judged().count {
             1 => String::new(),
             seeds => format!(", in the worst of {} seeds", count(seeds)),
         };

@@ -22,7 +22,7 @@ use sha2::{Digest, Sha256};
 
 pub use crate::execution::command_kind::CommandKind;
 pub use crate::execution::slashes::{typed_path, with_slashes};
-use crate::{ExitCode, Plan, RunError, VERSION};
+use crate::{ExitCode, Plan, RunError, Seeds, VERSION};
 
 /// The page that every command writes.
 pub const REPORT_FILE: &str = "report.html";
@@ -51,6 +51,9 @@ pub struct Manifest {
     pub command: String,
     /// The digest of [`Plan::to_json`]; `None` for a command without a plan.
     pub plan_sha256: Option<String>,
+    /// The seeds that ran; `None` for a command without simulated runs, and until the runs have finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seeds: Option<Seeds>,
     /// `None` until the command has finished.
     pub exit_code: Option<u8>,
     /// Each file is listed before it is written.
@@ -70,6 +73,7 @@ impl Manifest {
             name: name.to_owned(),
             command,
             plan_sha256: None,
+            seeds: None,
             exit_code: None,
             files: Vec::new(),
             checksums: BTreeMap::new(),

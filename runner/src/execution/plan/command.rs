@@ -19,7 +19,7 @@ use isrlab_sim::engine::SimDuration;
 
 use super::{Plan, Seeds};
 use crate::execution::slashes::typed_path;
-use crate::{Check, CheckTotal, Status};
+use crate::{Check, CheckKind, CheckTotal, Status};
 
 /// The trace of a violated invariant begins this long before the violation.
 const TRACE_LEAD_MS: u64 = 50;
@@ -61,6 +61,14 @@ impl Plan {
     fn violation_command(&self, cell: usize, seed: u64, check: &Check, files: &[String]) -> String {
         let violation = match &check.violation {
             Some(violation) if violation.invariant.is_some() => violation,
+            // A built-in scenario can lose its expectations with the options of one run, and so be no test.
+            _ if check.kind == CheckKind::AllowedLoss
+                && check.outcome.is_failure()
+                && self.scenario.is_built_in()
+                && !self.strict =>
+            {
+                return self.replay_of_run(cell, seed, files) + " --strict";
+            }
             _ => return self.replay_of_run(cell, seed, files),
         };
 
@@ -88,7 +96,8 @@ impl Plan {
     pub fn replay_command(&self) -> String {
         let Seeds { first, count } = self.seeds;
         self.command(&[
-            options("--seed", [first]),
+            // With this option, the command would try no further seeds.
+            options("--seed", self.trial.is_none().then_some(first)),
             options("--seeds", (count > 1).then_some(count)),
             self.gate_options(),
         ])
@@ -117,7 +126,7 @@ impl Plan {
     /// Returns the files of `--properties` that a command names, for one cell or for all.
     ///
     /// A pipe cannot be read again. If any file is one, the command names no file, and has their values as `--set`
-    /// options. The exception is a file with an unused setting that `--strict` reports.
+    /// options. The exception is a file with an unused setting that a test reports.
     fn needed_files(&self, cell: Option<usize>) -> &[String] {
         let files = self.scenario.settings_files();
         let can_read_again = !files.iter().any(|file| is_pipe(file));
@@ -125,8 +134,8 @@ impl Plan {
             return files;
         }
 
-        let is_reported_by_strict = self.strict && self.has_unused_setting_in_file(cell);
-        if is_reported_by_strict { files } else { &[] }
+        let is_reported = self.strictness().is_test() && self.has_unused_setting_in_file(cell);
+        if is_reported { files } else { &[] }
     }
 
     /// Whether a file has a setting that is unused in `cell`, or in the whole plan if that is `None` or invalid.

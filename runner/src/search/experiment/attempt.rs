@@ -5,8 +5,9 @@
 use isrlab_scenarios::{Measurement, Side};
 use itertools::Itertools;
 
-use super::repetitions::{Experiment, LeftOut};
+use super::repetitions::Experiment;
 use super::settings::{UsersChanges, median};
+use crate::execution::budget::LeftOut;
 use crate::execution::digest::RunDigest;
 use crate::{Check, CheckId};
 use isrlab_verdicts::{BestAttempt, Explanation};
@@ -113,7 +114,7 @@ impl Experiment<'_, '_> {
             .iter()
             .map(|&(repetition, _)| repetition)
             .collect_vec();
-        self.repeat(&repetitions, baseline.runs[0].events);
+        self.repeat(&repetitions, baseline.runs[0].cost);
         if !repetitions
             .iter()
             .all(|repetition| self.has_run(repetition))

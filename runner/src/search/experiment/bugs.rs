@@ -8,8 +8,9 @@ use isrlab_sim::{Retest, needed_fixes};
 use itertools::Itertools;
 
 use super::can_be_unnamed_bug;
-use super::repetitions::{Experiment, LeftOut};
+use super::repetitions::Experiment;
 use crate::Check;
+use crate::execution::budget::LeftOut;
 use crate::execution::digest::RunDigest;
 use isrlab_verdicts::{Explanation, RunDifference};
 

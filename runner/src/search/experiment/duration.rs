@@ -3,8 +3,7 @@
 
 use itertools::Itertools;
 
-use super::repetitions::Budget;
-use crate::{Explanation, Fact, PlanResults};
+use crate::{Budget, Explanation, Fact, PlanResults, Repeating};
 
 /// The most runs that a command can have and still get a suggested duration. Testing a duration repeats every run.
 const TESTED_RUNS_MAX: usize = 100;
@@ -13,6 +12,7 @@ impl PlanResults {
     /// Adds a duration to the checks of runs that were cut short, if a duration is found that is enough for all
     /// runs.
     pub(super) fn suggest_duration(&mut self, budget: &mut Budget<'_>) {
+        budget.purpose = Repeating::CutShort;
         let Some(seconds) = self.working_duration_s(budget) else {
             return;
         };
@@ -50,7 +50,7 @@ impl PlanResults {
             let cell = plan.prepare(number).ok()?;
             let scenario = cell.scenario.with_overrides(&option).ok()?;
             let longer = plan.cell_with(number, scenario).ok()?;
-            let seeds = (0..plan.seeds.count).map(|index| plan.seeds.first + index);
+            let seeds = plan.trial.unwrap_or(plan.seeds).iter();
             runs.extend(seeds.map(|seed| (longer.clone(), seed)));
         }
 
@@ -58,10 +58,22 @@ impl PlanResults {
         let (first_cell, first_run) = cut_short[0];
         runs.sort_by_key(|(cell, seed)| (cell.number, *seed) != (first_cell, first_run.seed));
         let (first, others) = runs.split_at(1);
-        for batch in [first, others] {
-            for result in budget.run(batch, first_run.events) {
-                if result.ok()??.is_cut_short() {
-                    return None;
+        if budget
+            .run(first, first_run.cost)
+            .pop()?
+            .ok()??
+            .is_cut_short()
+        {
+            return None;
+        }
+        for result in budget.run(others, first_run.cost) {
+            match result {
+                // A further seed that exceeds the budget would not run with that duration either.
+                Err(_) if plan.trial.is_some() && !budget.control.is_stopped() => {}
+                result => {
+                    if result.ok()??.is_cut_short() {
+                        return None;
+                    }
                 }
             }
         }

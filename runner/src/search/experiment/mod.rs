@@ -21,13 +21,13 @@ use isrlab_scenarios::Reversal;
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
-use self::repetitions::{Budget, Experiment, LeftOut};
+use self::repetitions::Experiment;
 use self::settings::UsersChanges;
+use crate::execution::budget::{Budget, LeftOut};
 use crate::execution::digest::RunDigest;
 use crate::execution::fuzz_results::Example;
 use crate::{
-    Check, CheckKind, CheckTotal, Control, Finding, Outcome, Plan, PlanResults, RunError,
-    run_unobserved,
+    Check, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, RunError, run_unobserved,
 };
 use isrlab_verdicts::Explanation;
 
@@ -88,8 +88,7 @@ impl PlanResults {
     ///
     /// # Errors
     /// If a cell cannot be built.
-    pub fn explain(&mut self, control: Control<'_>) -> Result<(), RunError> {
-        let budget = &mut Budget::new(self.plan.threads, control);
+    pub fn explain(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
         if self.search.is_some() {
             self.explain_examples(budget);
             return Ok(());
@@ -102,6 +101,7 @@ impl PlanResults {
 
     fn explain_cells(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
         let plan = &self.plan;
+        let seeds = self.seeds_judged().count;
         let failed = self
             .checks
             .iter()
@@ -134,7 +134,7 @@ impl PlanResults {
             let result = result.expect("a failed cell has a result");
             let failed_runs = |check: &Check| result.failed_runs.of(check);
             let mut runs = totals.iter().flat_map(|total| failed_runs(&total.check));
-            if runs.all(|run| budget.room_for(run.events) == 0) {
+            if runs.all(|run| budget.room_for(run.cost) == 0) {
                 for total in totals {
                     total.check.explanation = Some(Box::new(left_out()));
                 }
@@ -153,9 +153,7 @@ impl PlanResults {
                 let mut explanation =
                     experiment.explain(&mut changes, &total.check, failed_runs(&total.check));
                 // Drop the sample if the command itself ran more seeds, because its own failure count is more precise.
-                explanation
-                    .sample
-                    .take_if(|sample| sample.runs < plan.seeds.count);
+                explanation.sample.take_if(|sample| sample.runs < seeds);
                 total.check.explanation = Some(Box::new(explanation));
             }
         }

@@ -1,7 +1,4 @@
 //! Repeats the runs of one [`Cell`] with one thing changed, within the command's [`Budget`].
-//!
-//! The budget counts runs and simulated events instead of wall time. So the results do not depend on the machine or on
-//! the number of threads.
 
 use std::collections::BTreeMap;
 
@@ -9,110 +6,19 @@ use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{Measurement, Safeguard};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
-use isrlab_sim::{Retest, WORK_PER_CHECK, retest_and_lengthen};
+use isrlab_sim::{Retest, retest_and_lengthen};
 use itertools::Itertools;
 
+use crate::execution::budget::{Budget, LeftOut};
 use crate::execution::digest::{RunDigest, lacks_test};
-use crate::execution::panic::catch_panic;
-use crate::{Cell, Check, CheckId, Control, Fact, RunRecord, Status, parallel, run_unobserved};
+use crate::{Cell, Check, CheckId, Fact, Status};
 use isrlab_verdicts::harm::PRICED;
 use isrlab_verdicts::{Increase, Price, Remedy, RunDifference};
-
-/// The maximum number of runs that one command repeats.
-pub(super) const REPETITIONS_MAX: usize = 200;
-/// The maximum number of simulated events in all repeated runs of one command.
-const EVENTS_MAX: u64 = 400_000_000;
-/// A run is repeated only if the budget still has this many times the events of the original run. The margin is needed
-/// because a changed run can have more events.
-const EVENTS_RESERVE_FACTOR: u64 = 2;
 
 /// Any change moves the timing a little, so an outage that grows by less than this has not become longer.
 const OUTAGE_NOISE_MS: f64 = 100.0;
 /// The same for a long outage, as a share of its length.
 const OUTAGE_NOISE_SHARE: f64 = 0.05;
-
-/// The error for a run that was not repeated to its end, because the [`Budget`] ran out or the user interrupted.
-pub(super) struct LeftOut;
-
-/// The number of repeated runs and simulated events that a command may still spend on explaining failures.
-pub(super) struct Budget<'a> {
-    threads: usize,
-    pub control: Control<'a>,
-    repetitions_left: usize,
-    events_left: u64,
-}
-
-impl<'a> Budget<'a> {
-    pub(super) fn new(threads: usize, control: Control<'a>) -> Self {
-        Budget {
-            threads,
-            control,
-            repetitions_left: REPETITIONS_MAX,
-            events_left: EVENTS_MAX,
-        }
-    }
-
-    /// Returns how many runs may start now, if each run simulates about `events` events.
-    pub(super) fn room_for(&self, events: u64) -> usize {
-        if self.control.is_stopped() {
-            return 0;
-        }
-        let reserve = (events + WORK_PER_CHECK) * EVENTS_RESERVE_FACTOR;
-        self.repetitions_left
-            .min((self.events_left / reserve) as usize)
-    }
-
-    /// Runs each cell with its seed, and returns the results in the same order. `events` is the estimated number of
-    /// events in one run.
-    ///
-    /// A result is `Ok(None)` if the simulation returned an error or panicked.
-    pub(super) fn run(
-        &mut self,
-        runs: &[(Cell, u64)],
-        events: u64,
-    ) -> Vec<Result<Option<RunRecord>, LeftOut>> {
-        let mut results = Vec::new();
-        while results.len() < runs.len() && self.room_for(events) > 0 {
-            // Give each parallel run an equal share of the remaining events, so that no result depends on which thread
-            // is faster.
-            let waiting = &runs[results.len()..];
-            let count = waiting.len().min(self.room_for(events));
-            let events_max = self.events_left / count as u64;
-            let round = parallel(self.threads, count, |position| {
-                let (cell, seed) = &waiting[position];
-                Ok(Some(simulate(cell, *seed, events_max, self.control)))
-            });
-
-            self.repetitions_left -= count;
-            for (events, result) in round.unwrap_or_default() {
-                self.events_left = self.events_left.saturating_sub(events);
-                results.push(result);
-            }
-        }
-        results.resize_with(runs.len(), || Err(LeftOut));
-        results
-    }
-}
-
-/// Runs a cell for at most `events_max` events. Returns the approximate number of events that it used, and the result
-/// as in [`Budget::run`].
-fn simulate(
-    cell: &Cell,
-    seed: u64,
-    events_max: u64,
-    control: Control<'_>,
-) -> (u64, Result<Option<RunRecord>, LeftOut>) {
-    let mut events = 0;
-    let mut keep_going = |_| {
-        events += WORK_PER_CHECK;
-        events <= events_max && !control.is_stopped()
-    };
-    let result = match catch_panic(|| run_unobserved(cell, seed, &mut keep_going)) {
-        Ok(Ok(record)) => record.map(Some).ok_or(LeftOut),
-        Ok(Err(_)) | Err(_) => Ok(None),
-    };
-    (events, result)
-}
 
 /// A copy of the failed [`Cell`] with one [`RunDifference`], such as an undone setting or a fixed bug.
 pub(super) struct Variant {
@@ -178,9 +84,9 @@ impl<'a, 'b> Experiment<'a, 'b> {
         }
     }
 
-    /// Simulates the `repetitions` that have no result yet, in parallel and as far as the budget allows. `events` is
-    /// the estimated number of events in one run.
-    pub(super) fn repeat(&mut self, repetitions: &[Repetition], events: u64) {
+    /// Simulates the `repetitions` that have no result yet, in parallel and as far as the budget allows. `cost` is
+    /// the estimate for one run.
+    pub(super) fn repeat(&mut self, repetitions: &[Repetition], cost: u64) {
         let is_missing = |repetition: &&Repetition| !self.checks.contains_key(repetition);
         let missing = repetitions.iter().filter(is_missing).collect_vec();
         let runs = missing.iter().map(|repetition| {
@@ -189,7 +95,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
             (cell, repetition.seed)
         });
 
-        let results = self.budget.run(&runs.collect_vec(), events);
+        let results = self.budget.run(&runs.collect_vec(), cost);
         for (&repetition, result) in missing.into_iter().zip(results) {
             if let Ok(record) = result {
                 self.harms.extend(
@@ -211,7 +117,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         id: &CheckId,
         run: &RunDigest,
     ) -> Result<Retest, LeftOut> {
-        self.repeat(&[repetition], run.events);
+        self.repeat(&[repetition], run.cost);
         let checks = self.checks.get(&repetition).ok_or(LeftOut)?;
         let status_of = |id: &CheckId| {
             let same = checks.iter().filter(|check| check.id == *id);

@@ -8,7 +8,8 @@ use isrlab_scenarios::{Reversal, ReversalKind, Scenario, Untried};
 use isrlab_sim::Retest;
 use itertools::Itertools;
 
-use super::repetitions::{Experiment, LeftOut, REPETITIONS_MAX, Variant};
+use super::repetitions::{Experiment, Variant};
+use crate::execution::budget::{LeftOut, REPETITIONS_MAX};
 use crate::execution::digest::RunDigest;
 use crate::{Check, CheckId, Measurement};
 use isrlab_verdicts::{Explanation, Remedy, RunDifference, SeedSample, Spread};
@@ -106,7 +107,7 @@ impl Experiment<'_, '_> {
 
         let repetitions = variants.iter();
         let repetitions = repetitions.map(|&variant| self.repetition(variant, first.seed));
-        self.repeat(&repetitions.collect_vec(), first.events);
+        self.repeat(&repetitions.collect_vec(), first.cost);
 
         for variant in variants {
             // A setting can have several earlier values, which are tried newest first. Skip the rest once a value
@@ -187,7 +188,7 @@ impl Experiment<'_, '_> {
             let last = sample.last().expect("a sample starts with a run");
             let seeds = (1..=count as u64).map(|step| last.seed.wrapping_add(step));
             let runs = seeds.map(|seed| (self.original.clone(), seed));
-            for result in self.budget.run(&runs.collect_vec(), last.events) {
+            for result in self.budget.run(&runs.collect_vec(), last.cost) {
                 // Stop if a simulation fails, because the seeds of the sample must be consecutive.
                 sample.push(result?.ok_or(LeftOut)?.digest());
             }
@@ -211,7 +212,7 @@ impl Experiment<'_, '_> {
 
         for batch in all.collect_vec().chunks(BATCH_SEEDS) {
             let repetitions = batch.iter().map(|run| self.repetition(variant, run.seed));
-            self.repeat(&repetitions.collect_vec(), runs[0].events);
+            self.repeat(&repetitions.collect_vec(), runs[0].cost);
 
             for run in batch {
                 // A seed that passed originally may now leave the check untested. That does not reject the variant, but

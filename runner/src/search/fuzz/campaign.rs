@@ -64,6 +64,13 @@ pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
     })
 }
 
+/// Builds the cell of a drawn scenario. It allows what the user's scenario does, and what the generator has added.
+fn drawn_cell(plan: &Plan, number: usize, scenario: Scenario) -> Result<Cell, LoadError> {
+    let mut cell = plan.cell_with(number, scenario)?;
+    cell.policy.gate = cell.policy.gate.with_scenario(&plan.scenario);
+    Ok(cell)
+}
+
 /// Describes an error without its position, because the user does not have the text of a random scenario.
 fn describe(error: &LoadError) -> String {
     let accepted = error.accepted.as_ref();
@@ -476,7 +483,7 @@ impl Campaign {
             let index = (self.runs + offset) as u64;
             let draw = || {
                 let scenario = generator.scenario(first_seed + index, &self.corpus)?;
-                plan.cell_with(number, scenario)
+                drawn_cell(plan, number, scenario)
             };
             let simulate = |cell: &Cell| simulate(self, plan, cell, &|| !control.is_stopped());
             Ok(Attempt::new(&generator, &policy, draw, simulate, index))
@@ -547,7 +554,7 @@ impl Campaign {
             if !keep_going() {
                 return Ok(None);
             }
-            let draw = || plan.cell_with(cell, scenarios[index].clone());
+            let draw = || drawn_cell(plan, cell, scenarios[index].clone());
             let simulate = |cell: &Cell| self.simulate(plan, cell, &keep_going);
             // All classic sequences run with the first seed.
             let seed_index = 0;

@@ -188,7 +188,11 @@ pub fn shrink(
         pass(&mut search);
     }
 
-    let scenario = search.best;
+    // Without the key `seed`, a replay would try other seeds too.
+    let scenario = search.best.with_file(ScenarioFile {
+        seed: Some(search.best.seed()),
+        ..search.best.file().clone()
+    })?;
     let mut replaced_faults = search.replaced_faults;
     replaced_faults.dedup();
     replaced_faults.retain(|replaced| {

@@ -177,6 +177,7 @@ impl<'a> Oracle<'a> {
             runs: RUNS_MAX.max(runs),
             runs_done: runs,
             classics: None,
+            repeating: None,
             budget: None,
             // The total is an estimate: the mean run so far, times the most runs.
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),

@@ -18,6 +18,28 @@ type RecordId = (u32, PartitionIndex, u64);
 /// Partition, stint and offset.
 type Position = (PartitionIndex, StintId, Offset);
 
+/// The producer, the partition, the start and the end of a wait. The flag is set if the record was dropped, and the
+/// next one that was kept was not on time.
+type Wait = (u32, PartitionIndex, SimTime, SimTime, bool);
+
+/// Merges the late waits that overlap, and then those for which `is_closed` accepts the gap after a flagged wait.
+fn merged(
+    mut late: Vec<Wait>,
+    is_closed: impl Fn(PartitionIndex, SimTime, SimTime) -> bool,
+) -> Vec<Wait> {
+    late.sort_unstable_by_key(|wait| (wait.1, wait.2));
+    late.dedup_by(|next, outage| {
+        let is_joined = next.1 == outage.1
+            && (next.2 <= outage.3 || (outage.4 && is_closed(next.1, outage.3, next.2)));
+        if is_joined && next.3 >= outage.3 {
+            outage.4 = next.4 && (outage.4 || next.3 > outage.3);
+            outage.3 = next.3;
+        }
+        is_joined
+    });
+    late
+}
+
 /// How the wait of a valid record ends.
 #[derive(Clone, Copy, PartialEq)]
 enum Ending {
@@ -39,6 +61,8 @@ struct RecordOutcomes {
 pub(crate) struct NaiveChecker {
     /// By producer.
     acks: Vec<Acks>,
+    /// By producer: a longer wait is late.
+    late_after: Vec<SimDuration>,
     /// When each record was offered, by producer and partition.
     offered: BTreeMap<(u32, PartitionIndex), Vec<SimTime>>,
     blocked: BTreeMap<(u32, PartitionIndex), VecDeque<SimTime>>,
@@ -95,6 +119,11 @@ impl NaiveChecker {
                 .iter()
                 .map(|producer| producer.settings.acks)
                 .collect(),
+            late_after: spec
+                .producers
+                .iter()
+                .map(|producer| spec.outage_threshold + producer.settings.linger)
+                .collect(),
             latest: leaders.clone().map(|broker| (broker, 0, None)).collect(),
             elected: leaders.collect(),
             ..NaiveChecker::default()
@@ -111,7 +140,7 @@ impl NaiveChecker {
         let waits = self.waits(SimTime::from_nanos(summary.duration_ns));
         let kept = self.kept();
 
-        let all = self.results(spec, &waits, &kept, |_| true);
+        let all = self.results(spec, found, &waits, &kept, |_| true);
         let expected = RecordCounts {
             diverged: found.records.diverged,
             ..all.records
@@ -126,7 +155,7 @@ impl NaiveChecker {
         prop_assert_eq!(outages.into_iter().collect::<Vec<_>>(), all.outages);
 
         for (index, producer) in (0..).zip(&found.producers) {
-            let own = self.results(spec, &waits, &kept, |other| other == index);
+            let own = self.results(spec, found, &waits, &kept, |other| other == index);
             prop_assert!(!producer.has_unknown_losses);
             prop_assert_eq!(producer.records, own.records);
             prop_assert_eq!(producer.waits.wait_max, own.wait_max);
@@ -175,7 +204,8 @@ impl NaiveChecker {
     fn results(
         &self,
         spec: &ClusterSpec,
-        waits: &[(u32, PartitionIndex, SimTime, SimTime)],
+        found: &Findings,
+        waits: &[Wait],
         kept: &BTreeSet<RecordId>,
         is_selected: impl Fn(u32) -> bool,
     ) -> RecordOutcomes {
@@ -208,11 +238,11 @@ impl NaiveChecker {
 
         let mut wait_max = None;
         let mut late = Vec::new();
-        for &(producer, partition, from, until) in waits.iter().filter(|wait| is_selected(wait.0)) {
-            let linger = spec.producers[producer as usize].settings.linger;
+        for &wait @ (producer, _, from, until, _) in waits.iter().filter(|wait| is_selected(wait.0))
+        {
             wait_max = wait_max.max(Some(until - from));
-            if until - from > spec.outage_threshold + linger {
-                late.push((partition, from, until));
+            if until - from > self.late_after[producer as usize] {
+                late.push(wait);
             }
         }
 
@@ -228,18 +258,21 @@ impl NaiveChecker {
             ..RecordCounts::default()
         };
 
-        late.sort_unstable();
-        late.dedup_by(|next, outage| {
-            let overlaps = next.0 == outage.0 && next.1 <= outage.2;
-            if overlaps {
-                outage.2 = outage.2.max(next.2);
-            }
-            overlaps
-        });
+        let is_impaired = |partition: PartitionIndex, from, until| {
+            let mut periods = found.outages.impaired.partitions[partition].listed().iter();
+            periods.any(|period| period.from <= from && until <= period.until)
+        };
+        let mut of_producers = Vec::new();
+        for own in late.chunk_by(|one, other| one.0 == other.0) {
+            of_producers.extend(merged(own.to_vec(), |partition, from, until| {
+                until - from <= spec.outage_threshold || is_impaired(partition, from, until)
+            }));
+        }
+        let outages = merged(of_producers, is_impaired).into_iter();
         RecordOutcomes {
             records,
             wait_max,
-            outages: late,
+            outages: outages.map(|wait| (wait.1, wait.2, wait.3)).collect(),
         }
     }
 
@@ -320,8 +353,8 @@ impl NaiveChecker {
         }
     }
 
-    /// Returns the producer, the partition, the start and the end of the wait of each valid record.
-    pub(crate) fn waits(&self, end: SimTime) -> Vec<(u32, PartitionIndex, SimTime, SimTime)> {
+    /// Returns the wait of each valid record.
+    pub(crate) fn waits(&self, end: SimTime) -> Vec<Wait> {
         let mut waits = Vec::new();
         let all_keys = self
             .offered
@@ -371,6 +404,7 @@ impl NaiveChecker {
 
             let is_dropped = |record: &(_, _, Ending)| record.2 != Ending::Kept;
             let mut next = end;
+            let mut is_next_on_time = false;
             for series in records
                 .chunk_by(|one, other| is_dropped(one) && is_dropped(other))
                 .rev()
@@ -386,7 +420,17 @@ impl NaiveChecker {
                         Ending::Failed => next.max(own_end),
                         Ending::Kept | Ending::Lost => next,
                     };
-                    waits.push((producer, partition, from, until));
+                    let is_dropped = ending != Ending::Kept;
+                    waits.push((
+                        producer,
+                        partition,
+                        from,
+                        until,
+                        is_dropped && !is_next_on_time,
+                    ));
+                    if !is_dropped {
+                        is_next_on_time = until - from <= self.late_after[producer as usize];
+                    }
                 }
             }
         }

@@ -393,6 +393,30 @@ impl MetricId {
         Self::TimestampRecordsRejected,
     ];
 
+    /// The metrics that count changes of the cluster. A change while the run settles breaks an upper limit on them.
+    pub const CHANGES: &[MetricId] = &[
+        Self::IsrShrinks,
+        Self::IsrShrinksByLeader,
+        Self::IsrExpands,
+        Self::IsrChangesRefused,
+        Self::IsrFlaps,
+        Self::OutOfSyncPeriods,
+        Self::LeaderChanges,
+        Self::BrokersFenced,
+        Self::BrokerTimeouts,
+    ];
+
+    /// The metrics that can be below 0.
+    pub const SIGNED: &[MetricId] = &[
+        Self::TimestampAheadMsMax,
+        Self::TimestampBehindMsMax,
+        Self::ReportedLagLast,
+        Self::ReportedLagMin,
+        Self::ReportedLagMax,
+        Self::MirrorBacklogGrowthPerS,
+        Self::ShareBacklogGrowthPerS,
+    ];
+
     /// Returns the metric's row in [`METRICS`].
     pub fn metric(self) -> &'static Metric {
         &METRICS[self as usize]

@@ -379,7 +379,7 @@ impl FaultContext<'_> {
 
         // Every minimum that a partition has during the run must exceed the number of stopped brokers.
         let changed = faults().filter_map(|fault| Some(fault.min_insync_replicas? as usize));
-        // With `--strict`, weaker settings get the faults that `min.insync.replicas=2` survives.
+        // In a test, weaker settings get the faults that `min.insync.replicas=2` survives.
         let assumed_min_isr = if self.is_strict { 2 } else { 1 };
         (self.is_strict || !self.has_elr_disabled)
             && self

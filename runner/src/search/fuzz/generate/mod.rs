@@ -140,7 +140,7 @@ impl Generator {
     }
 
     /// Gives a cluster with weak settings the faults that `min.insync.replicas=2` survives, as
-    /// `--strict` does. It has no effect on random clusters.
+    /// a test does. It has no effect on random clusters.
     #[must_use]
     pub(crate) fn strict(mut self, is_strict: bool) -> Self {
         self.is_strict = is_strict && !self.has_random_cluster();

@@ -1,0 +1,225 @@
+//! The verdict of a command without options. The inputs are in `tests/defaults`.
+
+use crate::cases::run_in;
+use crate::common::{Got, Lab};
+
+const FOLDER: &str = "cli/tests/defaults";
+
+#[track_caller]
+fn replay(arguments: &str) -> Got {
+    let lab = Lab::with_files_of(FOLDER);
+    run_in(&lab, &format!("replay {arguments} --no-files"))
+}
+
+/// Replays a file after replacing a part of its text.
+#[track_caller]
+fn replay_edited(file: &str, from: &str, to: &str) -> Got {
+    let lab = Lab::with_files_of(FOLDER);
+    let text = lab.read(file);
+    assert!(text.contains(from), "no {from:?} in {file}");
+    lab.write(file, text.replace(from, to));
+    run_in(&lab, &format!("replay {file} --no-files"))
+}
+
+#[test]
+fn a_crash_of_a_broker_without_replicas_is_incomplete() {
+    replay("unused-fault.toml").code(3).out_has("took no part");
+}
+
+#[test]
+fn a_load_that_misses_the_failover_is_incomplete() {
+    replay("untested-expectation.toml")
+        .code(3)
+        .out_has("not tested");
+}
+
+#[test]
+fn a_move_that_outlasts_the_run_is_incomplete() {
+    replay("run-too-short.toml").code(3).out_has("cut short");
+}
+
+#[test]
+fn a_misspelt_setting_is_incomplete() {
+    replay("unused-setting.toml --properties typo.properties")
+        .code(3)
+        .out_has("is not used");
+}
+
+#[test]
+fn fuzzing_tries_the_faults_that_weak_settings_cannot_survive() {
+    let fuzz = "fuzz fuzz-skips-what-fails.toml --seeds 20 --no-shrink --no-files";
+    run_in(&Lab::with_files_of(FOLDER), fuzz)
+        .code(1)
+        .out_has("✗ acknowledged records were lost");
+}
+
+#[test]
+fn an_exploration_is_done_and_strict_makes_it_a_test() {
+    for (arguments, strict_code) in [
+        ("allowed-loss.toml", 1),
+        ("broker-killed --set broker.session.timeout.ms=60s", 3),
+    ] {
+        replay(arguments)
+            .code(0)
+            .out_has("Done: nothing was expected.")
+            .out_lacks("Passed");
+        replay(&format!("{arguments} --strict")).code(strict_code);
+    }
+}
+
+#[test]
+fn a_test_finds_the_failure_that_its_first_seed_hides() {
+    replay("one-seed.toml")
+        .code(1)
+        .out_has("the first that failed");
+}
+
+#[test]
+fn a_stated_seed_is_the_only_one() {
+    replay("one-seed.toml --seed 1").code(0).out_has("9.45 s");
+    replay_edited("one-seed.toml", "brokers = 6", "brokers = 6\nseed = 1").code(0);
+}
+
+#[test]
+fn the_files_show_the_failed_seed_with_any_number_of_threads() {
+    let lab = Lab::with_files_of(FOLDER);
+    let [one, four] = [1, 4].map(|threads| {
+        let line = format!("isrlab replay one-seed.toml --threads {threads} --out o --force");
+        let out = lab.run_line(&line).code(1).out;
+        (out, lab.read("o/summary.csv"), lab.read("o/checks.csv"))
+    });
+    assert_eq!(one, four);
+
+    let rows = lab.rows("o/summary.csv");
+    assert_eq!(rows.len(), 1);
+    let seed: u64 = rows[0]["seed"].parse().unwrap();
+
+    assert!(seed > 1);
+    assert_eq!(
+        lab.json("o/manifest.json")["seeds"],
+        serde_json::json!({ "first": 1, "count": seed })
+    );
+    replay(&format!("one-seed.toml --seed {seed}")).code(1);
+    replay(&format!("one-seed.toml --seeds {}", seed - 1)).code(0);
+}
+
+#[test]
+fn a_passing_test_has_tried_20_seeds() {
+    replay_edited("one-seed.toml", "<= 15s", "<= 90s")
+        .code(0)
+        .out_has("seeds 1 to 20, showing seed 1");
+}
+
+#[test]
+fn an_outage_is_not_split_when_its_records_expire() {
+    replay("split-outage.toml")
+        .code(1)
+        .out_has("longest outage 18");
+}
+
+#[test]
+fn a_shrink_after_the_load_counts() {
+    for options in ["", "--set open.ended=true"] {
+        replay(&format!("seen-after-duration.toml {options}"))
+            .code(1)
+            .out_has("(0 when the load ended)");
+    }
+}
+
+#[test]
+fn a_replica_that_falls_further_behind_cuts_the_run_short() {
+    replay("never-recovers.toml")
+        .code(3)
+        .out_has("the replica of orders-0 on broker 3 was still falling behind");
+    replay_edited("never-recovers.toml", "100kB/s", "2MB/s").code(0);
+}
+
+#[test]
+fn a_condition_that_cannot_fail_is_not_tested() {
+    replay("always-true.toml").code(3).out_has("cannot fail");
+    let under_premise = r#"given = "records_lost == 0", holds = "records_lost <= 1""#;
+    replay_edited(
+        "always-true.toml",
+        r#"holds = "records_failed >= 0""#,
+        under_premise,
+    )
+    .code(3)
+    .out_has("cannot fail");
+    for (condition, code) in [
+        ("records_failed > -1", 3),
+        ("0 <= unavailable_ms_max", 3),
+        ("records_lost == 0 || records_failed >= 0", 3),
+        ("records_lost == 0 && records_failed >= 0", 0),
+        ("records_failed <= 0", 1),
+    ] {
+        replay_edited("always-true.toml", "records_failed >= 0", condition).code(code);
+    }
+}
+
+#[test]
+fn a_copy_of_an_expectation_is_not_tested() {
+    replay("copied-expectation.toml")
+        .code(3)
+        .out_has("only its sentence differs");
+}
+
+#[test]
+fn each_compared_profile_needs_an_expectation() {
+    replay("profile-without-expectation.toml")
+        .code(3)
+        .out_has("none of the scenario's expectations applies to it");
+}
+
+#[test]
+fn a_lost_zone_needs_the_voters_or_an_allow() {
+    let file = "immortal-controller.toml";
+    replay(file).code(3).out_has("try controller.voters");
+    replay(&format!("{file} --allow all")).code(3);
+    replay_edited(file, r#"rack = "a""#, "brokers = [1, 3]").code(3);
+    replay_edited(file, r#"rack = "a""#, "brokers = [1, 2]").code(0);
+    for (at, code) in [("20s", 0), ("150s", 3)] {
+        let failover = format!(
+            "fault = [{{ name = 'c', kind = 'controller-failover', at = '{at}', for = '1s' }}, "
+        );
+        replay_edited(file, "fault = [", &failover).code(code);
+    }
+    replay(&format!("{file} --allow not-simulated.controller-loss")).code(0);
+    replay(&format!("{file} --set controller.voters=[1,2,3]")).code(1);
+}
+
+#[test]
+fn only_a_majority_of_the_voters_can_lose_the_metadata() {
+    let file = "voters-lose-disks.toml";
+    replay(file).code(3).out_has("not-simulated.metadata-loss");
+    for brokers in ["[5]", "[1, 5]"] {
+        replay_edited(file, "brokers = [1, 2, 3]", &format!("brokers = {brokers}"))
+            .out_lacks("Not simulated");
+    }
+}
+
+#[test]
+fn a_failover_that_can_wait_for_a_fetcher_is_incomplete() {
+    replay("kafka-6051.toml")
+        .code(3)
+        .out_has("not-simulated.fetcher-wait");
+}
+
+/// Each seed has more than a million events, so 20 do not fit into the budget.
+#[test]
+#[ignore = "slow: .ci/run"]
+fn the_end_of_the_budget_is_named_and_is_not_incomplete() {
+    let lab = Lab::new();
+    lab.write(
+        "busy.toml",
+        "title = 't'\nduration = '100s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2, 3] }]
+        producer = [{ name = 'p', rate = '5000/s', acks = 1, linger.ms = 0 }]
+        expect = [{ that = 'the ISR stays', holds = 'isr_shrinks == 0' }]",
+    );
+    run_in(&lab, "replay busy.toml --out o")
+        .code(0)
+        .out_has("--seeds 20");
+    let seeds = lab.json("o/manifest.json")["seeds"]["count"]
+        .as_u64()
+        .unwrap();
+    assert!((2..20).contains(&seeds), "{seeds}");
+}

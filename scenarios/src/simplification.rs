@@ -1,0 +1,26 @@
+//! The behaviour of Kafka that is not simulated, and that can make a real cluster do worse than a run.
+
+use serde::{Deserialize, Serialize};
+use strum::{EnumIter, IntoStaticStr};
+
+/// Something that isrlab does not simulate. A run that depends on it has not tested its scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, EnumIter, IntoStaticStr)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case", prefix = "not-simulated.")]
+pub enum Simplification {
+    /// A rack fails, and the scenario does not say where the controller is.
+    ControllerLoss,
+    /// A majority of the voters lose their disks.
+    MetadataLoss,
+    /// Before Kafka 1.1, a follower waits for its fetch from a silent leader (KAFKA-6051).
+    FetcherWait,
+    /// `kafka-reassign-partitions` throttles other replicas than the scenario does.
+    ThrottleLists,
+}
+
+impl Simplification {
+    /// Returns the name with which `allow` accepts it, such as `not-simulated.controller-loss`.
+    pub fn allowed_name(self) -> &'static str {
+        self.into()
+    }
+}
