@@ -194,7 +194,7 @@ pub struct RecordedAction {
     /// The affected node: `controller`, `mirror`, or `broker` and an id.
     pub target: String,
     /// For the start of a dedicated KRaft controller: when it became active, unless its next fault or the end
-    /// of the scenario came first. Older recordings lack it.
+    /// of the scenario came first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inactive_until_ms: Option<i64>,
 }

@@ -1,7 +1,6 @@
 //! Compares the simulator and the log reader with recordings of real clusters.
 
 mod blind;
-mod import;
 mod incidents;
 mod new_disk;
 mod plans;

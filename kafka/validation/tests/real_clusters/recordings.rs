@@ -1,7 +1,6 @@
 //! Predicts each recording, and pins the rows in the `results.md` beside it and the tallies in `validation.md`.
 
 use std::collections::BTreeSet;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
@@ -53,23 +52,16 @@ pub(crate) fn folder(group: &str) -> PathBuf {
     in_repository("kafka/validation/recordings").join(group)
 }
 
-/// Returns the name and content of each JSON file in a folder and its subfolders.
-fn files(folder: &Path) -> BTreeSet<(String, String)> {
+/// Returns the name of each JSON file in a folder, without its extension.
+fn run_ids(folder: &Path) -> BTreeSet<String> {
     let entries = folder
         .read_dir()
         .unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
-    let mut found = BTreeSet::new();
-    for path in entries.map(|entry| entry.unwrap().path()) {
-        if path.is_dir() {
-            found.extend(files(&path));
-        } else if path.extension().is_some_and(|end| end == "json") {
-            found.insert((
-                path.file_stem().unwrap().display().to_string(),
-                read(&path).unwrap(),
-            ));
-        }
-    }
-    found
+    entries
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension().is_some_and(|end| end == "json"))
+        .map(|path| path.file_stem().unwrap().display().to_string())
+        .collect()
 }
 
 /// Finds a scenario beside its recording, or else among those of the harness, or else in the library.
@@ -95,24 +87,10 @@ fn load(group: &str, id: &str) -> RecordedRun {
 }
 
 pub(crate) fn stored(group: &str) -> Vec<RecordedRun> {
-    files(&folder(group))
+    run_ids(&folder(group))
         .iter()
-        .map(|(id, _)| load(group, id))
+        .map(|id| load(group, id))
         .collect()
-}
-
-fn imported(folder: &Path) -> Vec<RecordedRun> {
-    let runs = files(folder).into_iter().map(|(id, json)| {
-        println!("importing {id}.json");
-        let (text, recording) = crate::import::import(&id, &serde_json::from_str(&json).unwrap());
-        let scenario = Scenario::parse(&text, &id).unwrap_or_else(|error| panic!("{error}"));
-        RecordedRun {
-            id,
-            scenario,
-            recording,
-        }
-    });
-    runs.collect()
 }
 
 /// Returns a section for each run, with all rows that are not trivial.
@@ -320,28 +298,6 @@ fn runs_of_3_9_have_their_documented_results() {
 #[ignore = "slow: .ci/full searches"]
 fn runs_of_0_10_have_their_documented_results() {
     assert_is_documented("kafka-0.10");
-}
-
-/// Also prints the results of the folders in `RECORDED_CLUSTERS` and `RECORDED_CAPACITY`. Rows that differ do not fail it.
-#[test]
-fn recorded_clusters_and_capacity_runs_are_imported() {
-    for group in ["capacity", "kafka-0.10", "kafka-3.9"] {
-        let samples = in_repository("kafka/validation/tests/real_clusters/samples");
-        let sample = imported(&samples.join(group)).remove(0);
-        let converted = load(group, &sample.id);
-        assert_eq!(
-            sample.scenario.source_text(),
-            converted.scenario.source_text()
-        );
-        assert_eq!(sample.recording.to_json(), converted.recording.to_json());
-    }
-    let lists = ["RECORDED_CLUSTERS", "RECORDED_CAPACITY"].map(std::env::var_os);
-    for folder in lists.iter().flatten().flat_map(std::env::split_paths) {
-        let (runs, name) = (imported(&folder), folder.to_string_lossy());
-        assert!(!runs.is_empty(), "{name} has no .json file");
-        // The test runner would capture `println!`.
-        writeln!(std::io::stdout(), "{}", page(&name, &runs)).unwrap();
-    }
 }
 
 #[test]
