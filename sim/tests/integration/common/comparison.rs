@@ -62,9 +62,9 @@ impl VectorComparison {
         self.sequences += 1;
         self.steps += replay.steps;
 
-        // Older recordings have only a name.
-        let script = sequence["script"].as_str().or(sequence["name"].as_str());
-        let script = script.expect("a sequence has a script or a name");
+        let script = sequence["script"]
+            .as_str()
+            .expect("a sequence has a script");
         for finding in replay.findings {
             let key = (finding.listed, finding.kind);
             let kind = self.kinds.entry(key).or_insert_with(|| FindingGroup {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::recording::{Op, Outcome, Partition, read_or_default, topic_of};
+use super::recording::{Op, Outcome, Partition, read_or_default};
 
 /// A step with a finding.
 pub(super) struct Evidence<'a> {
@@ -222,4 +222,9 @@ fn other_records(outcome: &Outcome, ignores_order: bool) -> Vec<String> {
         labels.sort();
     }
     labels
+}
+
+/// Returns `a` for the partition `a-0`.
+fn topic_of(partition: &str) -> &str {
+    partition.rsplit_once('-').unwrap().0
 }

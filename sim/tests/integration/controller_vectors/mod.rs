@@ -51,7 +51,7 @@ fn replay(sequence: &Value) -> ReplayResult {
         }
 
         let before = step.get("partitions").map(|_| kafka.partitions.clone());
-        kafka.read(step, &op);
+        kafka.read(step);
         has_cleared_elrs |= kafka
             .records
             .iter()

@@ -118,20 +118,11 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// Moves on to Kafka's next step. Its recording has only the states that changed.
-    pub(super) fn read(&mut self, step: &Value, op: &Op) {
+    pub(super) fn read(&mut self, step: &Value) {
         self.response = step["ans"].clone();
-        // Older recordings also say where in Kafka an error arose, and give its text.
-        let response = self.response.as_object_mut().unwrap();
-        response.remove("level");
-        response.remove("message");
-
         self.records = read_or_default(&step["records"]);
         self.next_offset = step["next_offset"].as_i64().unwrap();
 
-        // Older recordings do not list the partitions of a deleted topic.
-        if let Op::DeleteTopic { topic } = op {
-            self.partitions.retain(|name, _| topic_of(name) != topic);
-        }
         update(&mut self.partitions, read_or_default(&step["partitions"]));
         update(&mut self.brokers, read_or_default(&step["brokers"]));
     }
@@ -156,9 +147,4 @@ fn update<K: Ord, V>(states: &mut BTreeMap<K, V>, changes: BTreeMap<K, Option<V>
             None => states.remove(&key),
         };
     }
-}
-
-/// Returns `a` for the partition `a-0`.
-pub(super) fn topic_of(partition: &str) -> &str {
-    partition.rsplit_once('-').unwrap().0
 }
