@@ -14,11 +14,11 @@ use std::rc::Rc;
 use ahash::HashMap;
 use isrlab_protocol::client::{Leader, RequestKind, VersionedLeaders};
 use isrlab_protocol::controller::kraft::PartitionState;
-use isrlab_protocol::controller::{BrokerIndex, Controller, PartitionIndex};
+use isrlab_protocol::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
 use isrlab_protocol::node::broker::{BrokerTimer, Disk};
 use isrlab_protocol::node::{
     Arena, Body, Broker, CLOCK_AT_START_MS, Config, ConnectionId, Context, ControllerNode,
-    Generation, Host, Message, PartitionConfig, ProduceBatch, ProduceRequest, Replica,
+    Generation, Host, IsrAuthor, Message, PartitionConfig, ProduceBatch, ProduceRequest, Replica,
     ReplicaIndex, setup,
 };
 use isrlab_protocol::partition::Epochs;
@@ -354,17 +354,18 @@ impl Handlers {
                 _ = node.expire_session(id, cx)
             }
             HandlerInput::Step(step) => {
-                let is_accepted = node.administer(cx, |controller| administer(controller, step));
+                let is_accepted = node.administer(author_of(step), cx, |controller| {
+                    administer(controller, step)
+                });
                 if !is_accepted {
                     return None;
                 }
             }
-            // An empty command makes the controller run its pending tasks.
-            HandlerInput::Watch => _ = node.administer(cx, |_| true),
+            HandlerInput::Watch => node.run_tasks(cx),
         }
 
         if self.config.profile.controller.has_zookeeper() {
-            node.administer(cx, end_waits);
+            node.administer(IsrAuthor::REASSIGNMENT, cx, end_waits);
         }
         if self.normalises {
             forget_sent_metadata(&mut node, &recorder.effects);
@@ -478,6 +479,16 @@ fn administer(controller: &mut Controller, step: ClusterStep) -> bool {
             controller.set_min_insync_replicas(PARTITION, value.into());
             true
         }
+        _ => unreachable!("{step} is no command"),
+    }
+}
+
+/// Returns the operation that an operator's command belongs to.
+fn author_of(step: ClusterStep) -> IsrAuthor {
+    match step {
+        ClusterStep::Elect(_) => IsrAuthor::PREFERRED_ELECTION,
+        ClusterStep::Reassign(_) | ClusterStep::Cancel => IsrAuthor::REASSIGNMENT,
+        ClusterStep::MinIsr(_) => IsrAuthor::Controller(ControllerOperation::MinIsrChange),
         _ => unreachable!("{step} is no command"),
     }
 }

@@ -1165,7 +1165,10 @@ impl Cluster {
                 .filter(|fault| !fault.active.is_empty())
                 .any(|fault| matches!(fault.spec.effect, FaultEffect::Controller(..)))
         {
-            self.controller(observer, |node, cx| node.start(cx));
+            self.controller(observer, |node, cx| {
+                node.resume_replaced(cx);
+                node.start(cx);
+            });
         }
     }
 
@@ -1214,7 +1217,6 @@ impl Cluster {
             self.deliver_directly(envelope, observer);
         }
 
-        // An empty command makes the controller run its due tasks, and publish its changes.
-        self.controller(observer, |node, cx| node.administer(cx, |_| true));
+        self.controller(observer, |node, cx| node.run_tasks(cx));
     }
 }

@@ -181,7 +181,7 @@ impl Cluster {
         observer: &mut dyn Observer,
         command: impl FnOnce(&mut Controller) -> bool,
     ) -> bool {
-        self.controller(observer, |node, cx| node.administer_as(author, cx, command))
+        self.controller(observer, |node, cx| node.administer(author, cx, command))
     }
 
     /// Lets an operator restart the `brokers` in order, for the fault with this index.

@@ -7,12 +7,15 @@
 //! A fault can pause or kill the active controller: see [`ControllerStop`].
 
 mod checks;
+mod lifecycle;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use smallvec::SmallVec;
 
 use self::checks::Changes;
+pub use self::lifecycle::ControllerStop;
+use self::lifecycle::{Phase, ReplacedController};
 use super::{
     AlteredPartition, Body, BrokerChangeKind, BrokerUpdate, Config, ConnectionId, Context,
     Generation, IsrAuthor, Message, MetadataUpdate, MinIsrUpdate, NodeEvent, PartitionUpdate,
@@ -21,12 +24,9 @@ use super::{
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
     AlterPartitionData, BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError,
-    HeartbeatResponse, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord, SessionRule,
-    TopicSetting,
+    HeartbeatResponse, IsrMember, LeaderRecovery, MetadataChange, MetadataRecord, TopicSetting,
 };
-use crate::controller::{
-    BrokerIndex, Controller, ControllerOperation, ControllerRules, PartitionIndex,
-};
+use crate::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
 use crate::profile::Defect;
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, ReplicaSlot, TimeMs};
@@ -34,12 +34,9 @@ use crate::{Offset, ReplicaSlot, TimeMs};
 /// The minimum length at which the metadata log is pruned. It must also have doubled since it was last pruned.
 const RECORDS_KEPT: usize = 1024;
 
-/// When a paused controller resumes, each queued heartbeat races against the check for expired broker sessions. The
-/// heartbeat loses with a probability of 1 in this number, which is fitted in `kafka/validation/races`.
-const HEARTBEAT_RACE_OUTCOMES: usize = 3;
-
-/// The requests that a paused controller has queued, each with its sender, oldest first.
-type Inbox = Vec<(BrokerIndex, Message)>;
+/// The author that is passed while no request or command is being handled. No event shows it, because each background
+/// task names itself in its changes of partitions.
+const BACKGROUND: IsrAuthor = IsrAuthor::FENCING;
 
 /// Sends a response to a broker. `generation` identifies the broker process that the response is for.
 fn respond(broker: BrokerIndex, generation: Generation, body: Body, cx: &mut Context<'_>) {
@@ -62,41 +59,14 @@ pub struct ControllerNode {
     prune_at: usize,
     /// When the timer for the controller's next background tasks fires.
     tasks_at: Option<SimTime>,
-    /// Why no controller is active; `None` while a controller is active.
-    outage: Option<ControllerDowntime>,
-    /// When the ZooKeeper session of the paused controller expires, so that a new controller takes over.
-    replaced_at: Option<SimTime>,
-    /// Whether a paused controller has been replaced and has not resumed yet.
-    was_replaced: bool,
-    /// The replaced controller, until it resumes. Only set with KAFKA-14154, where partition leaders still send
-    /// AlterPartition requests to it.
-    stale: Option<ReplacedController>,
-    /// The requests that arrived during a pause.
-    inbox: Inbox,
-    /// The request or operation that is being handled. Events name it as the cause of the new metadata records.
-    author: IsrAuthor,
+    phase: Phase,
+    /// An earlier controller that was replaced during its pause. It is a second process, so it can exist in any phase.
+    replaced: Option<ReplacedController>,
     /// The values of `min.insync.replicas` that operators have set. They are stored so that snapshots can include them.
     min_isrs: BTreeMap<PartitionIndex, u32>,
     /// The newest connection on which each broker process has sent AlterPartition, by broker and incarnation. A process
     /// has no entry while it uses its first connection.
     alter_connections: BTreeMap<(BrokerIndex, u16), Generation>,
-}
-
-/// A paused controller that does not know yet that a new controller has taken over.
-#[derive(Clone, Debug, Hash)]
-struct ReplacedController {
-    state: Box<Controller>,
-    /// The first AlterPartition request of each broker since the replacement.
-    inbox: Inbox,
-}
-
-/// The way in which the active controller stops.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ControllerStop {
-    /// The process freezes and keeps its state. Requests queue up until it resumes or is replaced.
-    Pause,
-    /// The process dies. Until a new controller starts, requests to the controller fail with NOT_CONTROLLER.
-    Kill,
 }
 
 /// The outcome of a leader's write of its ISR to ZooKeeper.
@@ -106,15 +76,6 @@ pub struct IsrWrite {
     pub result: Result<AlteredPartition, ControllerError>,
     /// Whether the caller must set [`Timer::Controller`] for the time of the write.
     pub needs_timer: bool,
-}
-
-/// The reason why no controller is active.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum ControllerDowntime {
-    Paused,
-    Dead,
-    /// With ZooKeeper the controller runs in a broker, and no broker is running.
-    NoBroker,
 }
 
 /// The controller's view of one broker that reads the metadata log.
@@ -165,12 +126,8 @@ impl ControllerNode {
             log: VecDeque::new(),
             prune_at: RECORDS_KEPT,
             tasks_at: None,
-            outage: None,
-            replaced_at: None,
-            was_replaced: false,
-            stale: None,
-            inbox: Vec::new(),
-            author: IsrAuthor::Leader,
+            phase: Phase::Active,
+            replaced: None,
             min_isrs: BTreeMap::new(),
             alter_connections: BTreeMap::new(),
         }
@@ -193,7 +150,7 @@ impl ControllerNode {
 
     /// Whether a controller runs and, with KRaft, has its quorum.
     pub fn is_active(&self) -> bool {
-        self.outage.is_none()
+        matches!(self.phase, Phase::Active)
     }
 
     /// Turns off `auto.leader.rebalance.enable`.
@@ -213,7 +170,6 @@ impl ControllerNode {
     /// equivalent states. This changes no behaviour as long as the clock does not advance.
     pub fn normalise(&mut self) {
         self.prune_at = 0;
-        self.author = IsrAuthor::Leader;
         self.tasks_at = None;
         self.prune();
         self.state.requested().normalise();
@@ -225,46 +181,44 @@ impl ControllerNode {
     /// Handles a broker's request. A paused controller queues the request, and a dead controller responds with
     /// NOT_CONTROLLER. In a ZooKeeper cluster, registrations and heartbeats go to ZooKeeper, which always answers.
     pub fn on_message(&mut self, broker: BrokerIndex, message: Message, cx: &mut Context<'_>) {
-        let generation = message.generation;
-        let is_for_zookeeper = cx.has_zookeeper()
-            && matches!(message.body, Body::Register(_) | Body::Heartbeat { .. });
-        match (&message.body, &mut self.stale) {
-            (Body::Closed, _) => return self.disconnect(broker, generation, cx),
-            // KAFKA-14154: each broker's first AlterPartition request still goes to the replaced controller. The
-            // broker's second request uses a new connection, so it reaches the new controller.
-            (Body::AlterPartition { .. }, Some(ReplacedController { inbox, .. }))
-                if inbox.iter().all(|(sender, _)| *sender != broker) =>
-            {
-                return inbox.push((broker, message));
-            }
-            _ if self.outage == Some(ControllerDowntime::Paused) && !is_for_zookeeper => {
-                return self.inbox.push((broker, message));
-            }
-            _ => {}
+        if matches!(message.body, Body::Closed) {
+            self.disconnect(broker, message.generation, cx);
+        } else if let Some(inbox) = self.inbox_for(broker, &message.body, cx) {
+            inbox.push((broker, message));
+        } else {
+            self.handle_request(broker, message, cx);
         }
+    }
 
-        let available = if self.outage.is_none() || is_for_zookeeper {
+    /// Handles a request that does not wait for the end of a pause.
+    fn handle_request(&mut self, broker: BrokerIndex, message: Message, cx: &mut Context<'_>) {
+        let generation = message.generation;
+        let available = if self.is_active() || is_for_zookeeper(&message.body, cx) {
             Ok(())
         } else {
             Err(ControllerError::NotController)
         };
-        let body = match message.body {
-            Body::ApiVersions(number) => Body::ApiVersionsResponse(number),
+
+        let (body, author) = match message.body {
+            Body::ApiVersions(number) => (Body::ApiVersionsResponse(number), BACKGROUND),
             Body::Register(registration) => {
-                self.author = IsrAuthor::Controller(ControllerOperation::Register);
                 let response =
                     available.and_then(|()| self.register(broker, generation, &registration, cx));
-                Body::RegisterResponse(response)
+                let author = IsrAuthor::Controller(ControllerOperation::Register);
+                (Body::RegisterResponse(response), author)
             }
             Body::Heartbeat { number, heartbeat } => {
-                let response = self.on_heartbeat(heartbeat, available, cx);
+                let response = available.and_then(|()| self.on_heartbeat(heartbeat, cx));
                 if response.is_ok() {
                     cx.emit(NodeEvent::Heartbeat(broker));
                     if heartbeat.want_fence || heartbeat.want_shut_down {
                         cx.emit(NodeEvent::FenceRequested(broker));
                     }
                 }
-                Body::HeartbeatResponse { number, response }
+                (
+                    Body::HeartbeatResponse { number, response },
+                    author_of(&heartbeat),
+                )
             }
             Body::AlterPartition {
                 connection,
@@ -274,26 +228,29 @@ impl ControllerNode {
                 if !self.accept_connection(broker, generation, connection, cx) {
                     return;
                 }
-                self.author = IsrAuthor::Leader;
                 let mut alter = |proposal| self.alter_and_verify(broker, epoch, &proposal, cx);
                 let results = proposals
                     .into_iter()
                     .map(|proposal| (proposal, available.and_then(|()| alter(proposal))));
-                Body::AlterPartitionResponse {
+                let body = Body::AlterPartitionResponse {
                     connection,
                     results: results.collect(),
-                }
+                };
+                (body, IsrAuthor::Leader)
             }
             Body::AssignReplicasToDirs(request) => {
                 // Only the brokers of a KRaft cluster send this request.
                 let Controller::Kraft(controller) = &mut self.state else {
                     return;
                 };
-                self.author = IsrAuthor::Controller(ControllerOperation::AssignDirectory);
-                Body::AssignReplicasToDirsResponse {
+                let body = Body::AssignReplicasToDirsResponse {
                     response: available.and_then(|()| controller.assign_replicas_to_dirs(&request)),
                     partitions: request.partitions,
-                }
+                };
+                (
+                    body,
+                    IsrAuthor::Controller(ControllerOperation::AssignDirectory),
+                )
             }
             Body::FetchMetadata(offset) => {
                 self.on_metadata_fetch(broker, generation, offset, cx);
@@ -303,7 +260,7 @@ impl ControllerNode {
         };
 
         respond(broker, generation, body, cx);
-        self.run_tasks(cx);
+        self.publish_and_run_tasks(author, cx);
     }
 
     /// Handles the registration of a broker's `process`, and emits an event that says whether it was accepted.
@@ -332,8 +289,8 @@ impl ControllerNode {
         subscriber.is_registered |= subscriber.process == process;
 
         // With ZooKeeper, the first broker that registers after all brokers were down becomes the controller.
-        if self.outage == Some(ControllerDowntime::NoBroker) {
-            self.outage = None;
+        if matches!(self.phase, Phase::NoBroker) {
+            self.phase = Phase::Active;
             self.tasks_at = None;
             self.state.fail_over(now_ms);
         }
@@ -341,24 +298,15 @@ impl ControllerNode {
         response
     }
 
-    /// Handles a broker's heartbeat. If no controller can process it, `available` holds the error to respond with.
+    /// Handles a broker's heartbeat.
     fn on_heartbeat(
         &mut self,
         mut heartbeat: BrokerHeartbeat,
-        available: Result<(), ControllerError>,
         cx: &mut Context<'_>,
     ) -> Result<HeartbeatResponse, ControllerError> {
         // ZooKeeper answers pings without an active controller, but a controlled shutdown needs the controller.
-        heartbeat.want_shut_down &= self.outage.is_none();
-        self.author = IsrAuthor::Controller(if heartbeat.want_shut_down {
-            ControllerOperation::Shutdown
-        } else if heartbeat.want_fence {
-            ControllerOperation::Fence
-        } else {
-            ControllerOperation::Unfence
-        });
+        heartbeat.want_shut_down &= self.is_active();
 
-        available?;
         let shutdown_is_due = checks::must_allow_shutdown(&self.state, &heartbeat);
         let response = self.state.heartbeat(TimeMs::from(cx.now), &heartbeat);
         if shutdown_is_due && let Controller::Kraft(controller) = &mut self.state {
@@ -381,8 +329,8 @@ impl ControllerNode {
             subscriber.offset = offset;
             subscriber.is_waiting = true;
         }
-        if self.outage.is_none() {
-            self.publish(cx);
+        if self.is_active() {
+            self.publish(BACKGROUND, cx);
         }
     }
 
@@ -416,17 +364,9 @@ impl ControllerNode {
 
     /// Handles a [`Timer::Controller`]: runs the tasks that are due, or replaces a paused controller.
     pub fn on_timer(&mut self, cx: &mut Context<'_>) {
-        if self.replaced_at == Some(cx.now) && self.outage.is_some() {
-            self.outage = Some(ControllerDowntime::Dead);
-            self.was_replaced = true;
-            let stale = cx.has(Defect::Kafka14154).then(|| ReplacedController {
-                state: Box::new(self.state.clone()),
-                inbox: Vec::new(),
-            });
-            self.start(cx);
-            // Set `stale` only after `start`, because `start` would resume the replaced controller.
-            self.stale = stale;
-        } else if self.outage.is_none() && self.tasks_at.is_some_and(|at| at <= cx.now) {
+        if self.phase.expires_at(cx.now) {
+            self.replace_expired(cx);
+        } else if self.is_active() && self.tasks_at.is_some_and(|at| at <= cx.now) {
             self.tasks_at = None;
             self.run_tasks(cx);
         }
@@ -444,19 +384,6 @@ impl ControllerNode {
             holds,
         };
         self.check_for_brokers(cx);
-    }
-
-    /// With ZooKeeper, marks the controller as down if no broker is registered, because the controller runs in a
-    /// broker.
-    fn check_for_brokers(&mut self, cx: &Context<'_>) {
-        if cx.has_zookeeper()
-            && !self
-                .subscribers
-                .iter()
-                .any(|subscriber| subscriber.is_registered)
-        {
-            self.outage.get_or_insert(ControllerDowntime::NoBroker);
-        }
     }
 
     /// Applies a leader's ISR proposal. If the partition changes, checks the guarantee `current-partition-epoch`.
@@ -569,15 +496,16 @@ impl ControllerNode {
         is_earlier
     }
 
-    /// Runs an operator's command, and sends the resulting metadata to the brokers. Returns whether the command
-    /// succeeded. It fails if no controller is active.
+    /// Runs an operator's command, and sends the resulting metadata to the brokers. The events name `author` as the
+    /// cause of the changes. Returns whether the command succeeded. It fails if no controller is active.
     pub fn administer(
         &mut self,
+        author: IsrAuthor,
         cx: &mut Context<'_>,
         command: impl FnOnce(&mut Controller) -> bool,
     ) -> bool {
-        let result = self.outage.is_none() && command(&mut self.state);
-        self.run_tasks(cx);
+        let result = self.is_active() && command(&mut self.state);
+        self.publish_and_run_tasks(author, cx);
         result
     }
 
@@ -585,38 +513,30 @@ impl ControllerNode {
     ///
     /// KRaft needs an active controller for this, but ZooKeeper does not.
     pub fn expire_session(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) -> bool {
-        let is_available = self.outage.is_none() || cx.has_zookeeper();
-        self.author = IsrAuthor::FENCING;
+        let is_available = self.is_active() || cx.has_zookeeper();
         let had_session = is_available && self.state.expire_session(TimeMs::from(cx.now), broker);
         if had_session {
             cx.emit(NodeEvent::FenceRequested(broker));
         }
-        self.run_tasks(cx);
+        self.publish_and_run_tasks(IsrAuthor::FENCING, cx);
         had_session
     }
 
-    /// Runs a command like [`Self::administer`]. The events name `author` as the cause of the changes.
-    pub fn administer_as(
-        &mut self,
-        author: IsrAuthor,
-        cx: &mut Context<'_>,
-        command: impl FnOnce(&mut Controller) -> bool,
-    ) -> bool {
-        if self.outage.is_none() {
-            self.author = author;
-        }
-        self.administer(cx, command)
+    /// Runs the background tasks that are due, and sends the brokers the metadata that they wait for. Does nothing if
+    /// no controller is active.
+    pub fn run_tasks(&mut self, cx: &mut Context<'_>) {
+        self.publish_and_run_tasks(BACKGROUND, cx);
     }
 
-    /// Runs the background tasks that are due, and sets the timer for the next tasks. Publishes the new metadata
-    /// records before and after the tasks. Does nothing if no controller is active.
-    fn run_tasks(&mut self, cx: &mut Context<'_>) {
-        if self.outage.is_some() {
+    /// Publishes the metadata records that `author` has caused. Then runs the background tasks that are due, publishes
+    /// their records, and sets the timer for the next tasks. Does nothing if no controller is active.
+    fn publish_and_run_tasks(&mut self, author: IsrAuthor, cx: &mut Context<'_>) {
+        if !self.is_active() {
             return;
         }
-        self.publish(cx);
+        self.publish(author, cx);
         let next = self.state.run_tasks(TimeMs::from(cx.now));
-        self.publish(cx);
+        self.publish(BACKGROUND, cx);
 
         let Some(next) = next else {
             return;
@@ -627,189 +547,10 @@ impl ControllerNode {
         }
     }
 
-    /// Pauses or kills the active controller. Returns `false` if no controller was active.
-    ///
-    /// With ZooKeeper, a paused controller is replaced when its session expires. A killed controller loses its messages
-    /// in flight (see [`Self::revoke`]), and the new controller sends only the latest state of each partition.
-    pub fn stop(&mut self, how: ControllerStop, cx: &mut Context<'_>) -> bool {
-        if self.outage.is_some() {
-            return false;
-        }
-
-        self.outage = Some(match how {
-            ControllerStop::Pause => ControllerDowntime::Paused,
-            ControllerStop::Kill => ControllerDowntime::Dead,
-        });
-        if cx.has_zookeeper() && how == ControllerStop::Pause {
-            let at = cx.now + cx.config.session_timeout();
-            self.replaced_at = Some(at);
-            cx.effects.set_timer(at, Timer::Controller);
-        } else if cx.has_zookeeper() {
-            self.log = latest_of_each_partition(self.log.iter())
-                .into_iter()
-                .cloned()
-                .collect();
-        }
-        true
-    }
-
-    /// Gives up on the paused controller, so that the next [`Self::start`] fails over to a new controller.
-    ///
-    /// Running brokers resend their queued requests to the new controller
-    /// (`NodeToControllerRequestThread.handleResponse` in Kafka 4.3). Returns the requests of the brokers that cannot
-    /// reach the new controller (`is_cut_off`). The caller must resend these requests.
-    pub fn replace(
-        &mut self,
-        is_cut_off: impl Fn(BrokerIndex) -> bool,
-    ) -> Vec<(BrokerIndex, Message)> {
-        self.outage = Some(ControllerDowntime::Dead);
-        self.inbox
-            .retain(|(broker, message)| message.generation == self.subscribers[*broker].process);
-        self.inbox
-            .extract_if(.., |(broker, _)| is_cut_off(*broker))
-            .collect()
-    }
-
-    /// Rewrites a message that was in flight to a broker when the controller of a ZooKeeper cluster died. A metadata
-    /// update is lost, and an AlterPartition response becomes NOT_CONTROLLER.
-    pub fn revoke(&mut self, broker: BrokerIndex, message: &mut Message) {
-        match &mut message.body {
-            Body::MetadataUpdate(_) => {
-                let subscriber = &mut self.subscribers[broker];
-                subscriber.is_waiting |= subscriber.process == message.generation;
-                message.body = Body::Lost;
-            }
-            Body::AlterPartitionResponse { results, .. } => {
-                for (_, result) in results {
-                    *result = Err(ControllerError::NotController);
-                }
-            }
-            _ => {}
-        }
-    }
-
-    /// Resumes a paused controller, or fails over to a new controller if the old controller is dead.
-    pub fn start(&mut self, cx: &mut Context<'_>) {
-        self.replaced_at = None;
-        self.resume_replaced(cx);
-        match self.outage.take() {
-            Some(ControllerDowntime::Dead) => {
-                self.state.fail_over(TimeMs::from(cx.now));
-                cx.emit(NodeEvent::FailedOver);
-            }
-            // The new controller is already active, so this call ends the pause of the replaced controller.
-            None if self.was_replaced => {
-                self.was_replaced = false;
-                if cx.has(Defect::Kafka2729) {
-                    self.finish_after_replacement(cx);
-                }
-            }
-            _ => {}
-        }
-
-        self.check_for_brokers(cx);
-        self.race_heartbeats(cx);
-        // The controller checks for expired broker sessions before it handles the queued requests.
-        self.tasks_at = None;
-        self.run_tasks(cx);
-
-        // Network threads race, so queued requests are handled in any order. Only the requests from the same broker
-        // keep their order.
-        let mut inbox = std::mem::take(&mut self.inbox);
-        while !inbox.is_empty() {
-            let (winner, _) = inbox[cx.effects.race(inbox.len())];
-            let first_of_winner = inbox
-                .iter()
-                .take_while(|(sender, _)| *sender != winner)
-                .count();
-            let (broker, message) = inbox.remove(first_of_winner);
-            self.on_message(broker, message, cx);
-        }
-    }
-
-    /// Lets a replaced controller resume and finish its work, although a new controller is active (KAFKA-2729). Reports
-    /// each partition that it changes as stalled.
-    fn finish_after_replacement(&mut self, cx: &mut Context<'_>) {
-        let before = self.state.clone();
-        self.state.finish_after_replacement();
-        for partition in (0..cx.config.partitions.len() as u32).map(PartitionIndex) {
-            if self.state.partition(partition) != before.partition(partition) {
-                cx.emit(NodeEvent::Stalled(
-                    partition,
-                    Symptom::ChangedByReplacedController,
-                ));
-            }
-        }
-    }
-
-    /// Lets the heartbeats in the inbox race against the check for expired sessions. From Kafka 4.0 on,
-    /// request threads renew sessions while the controller's thread checks them.
-    fn race_heartbeats(&mut self, cx: &mut Context<'_>) {
-        let Controller::Kraft(state) = &mut self.state else {
-            return;
-        };
-        let ControllerRules::Kraft(rules) = cx.config.profile.controller else {
-            return;
-        };
-        if rules.sessions != SessionRule::Heartbeat || cx.config.settings.wake_time.is_zero() {
-            return;
-        }
-
-        for (_, message) in &self.inbox {
-            let Body::Heartbeat { heartbeat, .. } = &message.body else {
-                continue;
-            };
-            let heartbeat_wins = cx.effects.race(HEARTBEAT_RACE_OUTCOMES) > 0;
-            if heartbeat_wins {
-                // This call only renews the broker's session. The heartbeat stays in the inbox, and gets its response
-                // or error when the inbox is handled.
-                _ = state.heartbeat_timed_out(TimeMs::from(cx.now), heartbeat);
-            }
-        }
-    }
-
-    /// Lets the replaced controller answer its queued AlterPartition requests from its stale state (KAFKA-14154).
-    ///
-    /// It cannot write to ZooKeeper, so every proposal fails: with FENCED_LEADER_EPOCH if the leader epoch differs from
-    /// the stale state, and otherwise with NOT_CONTROLLER.
-    fn resume_replaced(&mut self, cx: &mut Context<'_>) {
-        let Some(ReplacedController { state, inbox }) = self.stale.take() else {
-            return;
-        };
-
-        let refuse = |proposal: Proposal| {
-            let stale_state = state.partition(proposal.partition);
-            let is_same_epoch = stale_state
-                .is_some_and(|stale_state| stale_state.leader_epoch == proposal.leader_epoch);
-            let error = if is_same_epoch {
-                ControllerError::NotController
-            } else {
-                ControllerError::FencedLeaderEpoch
-            };
-            (proposal, Err(error))
-        };
-
-        for (broker, Message { generation, body }) in inbox {
-            if let Body::AlterPartition {
-                connection,
-                proposals,
-                ..
-            } = body
-            {
-                let results = proposals.into_iter().map(refuse).collect();
-                let body = Body::AlterPartitionResponse {
-                    connection,
-                    results,
-                };
-                respond(broker, generation, body, cx);
-            }
-        }
-    }
-
     /// Publishes the controller's new records: emits their events, checks the controller's guarantees, and sends the
     /// records to the brokers whose metadata fetch is waiting.
-    fn publish(&mut self, cx: &mut Context<'_>) {
-        let changes = self.log_new_records(cx);
+    fn publish(&mut self, author: IsrAuthor, cx: &mut Context<'_>) {
+        let changes = self.log_new_records(author, cx);
         checks::verify(&mut self.state, &changes, cx);
 
         self.prune();
@@ -817,14 +558,11 @@ impl ControllerNode {
     }
 
     /// Moves the controller's new records to the metadata log, and emits their events. Returns a summary of the changes
-    /// for the `checks` module.
-    fn log_new_records(&mut self, cx: &mut Context<'_>) -> Changes {
+    /// for the `checks` module. `author` is the cause of each record that names no task of the controller.
+    fn log_new_records(&mut self, author: IsrAuthor, cx: &mut Context<'_>) -> Changes {
         let mut changes = Changes::default();
         for mut record in self.state.take_records() {
-            let author = record
-                .task
-                .take()
-                .map_or(self.author, IsrAuthor::Controller);
+            let author = record.task.take().map_or(author, IsrAuthor::Controller);
             announce(&record, author, cx);
 
             changes.add(&record.change, author);
@@ -1018,6 +756,22 @@ impl ControllerNode {
         self.subscribers[broker].offset = Some(self.last_offset_for(broker));
         Some(message)
     }
+}
+
+/// Whether ZooKeeper handles this request, and not the controller.
+fn is_for_zookeeper(body: &Body, cx: &Context<'_>) -> bool {
+    cx.has_zookeeper() && matches!(body, Body::Register(_) | Body::Heartbeat { .. })
+}
+
+/// Returns the operation that a heartbeat asks for.
+fn author_of(heartbeat: &BrokerHeartbeat) -> IsrAuthor {
+    IsrAuthor::Controller(if heartbeat.want_shut_down {
+        ControllerOperation::Shutdown
+    } else if heartbeat.want_fence {
+        ControllerOperation::Fence
+    } else {
+        ControllerOperation::Unfence
+    })
 }
 
 /// Emits the events for a metadata record about a partition or a broker. Also updates the leaders and the fenced
