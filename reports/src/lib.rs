@@ -14,6 +14,7 @@
 //! | [`narrator`] | the steps of a run in words, with their causes |
 //! | [`story`] | how a scenario fails, as sentences and as a sequence diagram |
 //! | [`trace`] | every event in a part of one run |
+//! | [`versions`] | the reference page about Kafka versions |
 //!
 //! The same scenario, seed and version give the same bytes with any number of
 //! threads. No output contains a wall-clock time.
@@ -36,4 +37,5 @@ pub mod run_log;
 pub mod story;
 pub mod table;
 pub mod trace;
+pub mod versions;
 mod wording;

@@ -75,7 +75,7 @@ pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
 pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};
 pub use unused::{Difference, UnusedReason, UnusedSetting};
-pub use versions::versions;
+pub use versions::versions_with;
 
 /// The text that precedes the violation of a model's counterexample, in the key `that` of an `[[expect]]` table.
 pub const COUNTEREXAMPLE_MARK: &str = "counterexample: ";

@@ -1,9 +1,6 @@
-//! Writes the Markdown of reference pages and stories.
+//! Writes the Markdown of reference pages.
 
 use itertools::Itertools;
-
-/// Markdown needs at least this many backticks around a code block.
-const FENCE_LENGTH_MIN: usize = 3;
 
 /// Returns a Markdown table with an empty line before it; nothing if it has no rows.
 ///
@@ -38,29 +35,6 @@ pub fn table<const N: usize>(
     )
 }
 
-/// Escapes a text from a file, so that it cannot add HTML, a link, an image or a code block.
-pub fn text(text: &str) -> String {
-    let escapes = [
-        ("\\", "\\\\"),
-        ("<", "&lt;"),
-        ("`", "\\`"),
-        ("~", "\\~"),
-        ("](", "]\\("),
-        ("]:", "]\\:"),
-    ];
-    escapes
-        .iter()
-        .fold(text.to_owned(), |text, (from, to)| text.replace(from, to))
-}
-
-/// Returns a code block that `lines` cannot close. They must end with a line break.
-pub fn code_block(language: &str, lines: &str) -> String {
-    let backtick_runs = lines.split(|c| c != '`');
-    let longest_run = backtick_runs.map(str::len).max().unwrap_or(0);
-    let fence = "`".repeat(FENCE_LENGTH_MIN.max(longest_run + 1));
-    format!("{fence}{language}\n{lines}{fence}\n")
-}
-
 /// Formats a text as inline code.
 pub fn code(text: &str) -> String {
     format!("`{text}`")
@@ -69,18 +43,4 @@ pub fn code(text: &str) -> String {
 /// Formats each name as inline code, with commas between them.
 pub(crate) fn code_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().map(code).join(", ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_text_cannot_add_markup() {
-        assert_eq!(
-            text(r"<b> ![a](b) \` [1, 2]"),
-            r"&lt;b> ![a]\(b) \\\` [1, 2]"
-        );
-        assert_eq!(code_block("toml", "```\n"), "````toml\n```\n````\n");
-    }
 }

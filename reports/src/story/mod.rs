@@ -6,6 +6,7 @@
 //! moments, a story keeps those with key steps and their *lead-up*, the moments just before the first.
 //! A [`Weight`] ranks the steps, from `Background` through `Process`, `Minor` and `Major` up to `Key`.
 
+mod markdown;
 mod write;
 
 use std::cmp::Reverse;

@@ -8,9 +8,9 @@ use std::path::{Component, Path, PathBuf};
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{AtomicFile, Comment, stamped};
 use isrlab_runner::shrink::Shrunk;
-use isrlab_scenarios::{Scenario, markdown};
+use isrlab_scenarios::Scenario;
 
-use super::Story;
+use super::{Story, markdown};
 
 /// The files of a shrunk scenario.
 #[derive(Debug)]

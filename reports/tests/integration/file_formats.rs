@@ -4,6 +4,7 @@ use std::path::Path;
 
 use isrlab_reports::run_log::EVENTS_MAX;
 use isrlab_reports::table::output_reference;
+use isrlab_reports::versions::versions_reference;
 use isrlab_runner::VERSION;
 use isrlab_runner::folder::Manifest;
 use isrlab_sim::engine::SimTime;
@@ -63,6 +64,14 @@ fn the_column_reference_is_up_to_date() {
     assert_data_eq!(
         output_reference(),
         file!["../../../docs/reference/output.md"].raw()
+    );
+}
+
+#[test]
+fn the_page_about_versions_is_up_to_date() {
+    assert_data_eq!(
+        versions_reference(),
+        file!["../../../docs/reference/versions.md"].raw()
     );
 }
 

@@ -11,14 +11,6 @@ fn the_reference_is_up_to_date() {
 }
 
 #[test]
-fn the_page_about_versions_is_up_to_date() {
-    assert_data_eq!(
-        isrlab_scenarios::versions(),
-        file!["../../../docs/reference/versions.md"].raw()
-    );
-}
-
-#[test]
 fn every_property_and_cause_is_documented() {
     use isrlab_protocol::properties::Property;
     use isrlab_sim::event::Cause;
