@@ -13,69 +13,51 @@
 //! `build` resolves names and defaults, and makes the specification. To add a key, add a field in
 //! `file` and use it in `build`.
 
+mod advice;
+mod allow;
 mod build;
-mod changes;
-mod check_names;
-mod defaults;
-mod diagnostic;
 mod document;
 mod expect;
-mod expression;
 pub mod file;
-mod file_kind;
 mod import;
 mod kafka;
-mod layer;
 mod library;
-mod many_sends;
-pub mod markdown;
-mod part;
-pub mod printable;
-mod read;
 mod reference;
-mod revert;
-mod review;
-mod rule_file;
-mod safeguard;
 mod scenario;
-mod schema;
-mod settings_files;
-mod simplification;
-mod source;
-mod suggest;
 mod sweep;
-mod unused;
-mod versions;
+mod text;
 
+pub use advice::revert::{Reversal, ReversalKind, Untried};
+pub use allow::check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownCheckName};
+pub use allow::simplification::Simplification;
+pub use allow::unused::{Difference, UnusedReason, UnusedSetting};
 pub use build::InputFile;
 pub use build::clients::client_profile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use build::supported::{client_reads, has_effect};
-pub use changes::{ByDefault, Changes, key_value};
-pub use check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownCheckName};
-pub use diagnostic::{Diagnostic, LoadError};
+pub use document::expression::Comparison;
 pub use expect::{
     Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Margin, Measurement,
     Side,
 };
-pub use expression::Comparison;
-pub use file_kind::FileKind;
-pub use layer::{Layer, LayerKind};
+pub use file::part::{ScenarioPart, Subject};
+pub use file::schema::schema;
+pub use kafka::safeguard::Safeguard;
+pub use kafka::versions::versions_with;
 pub use library::{LibraryEntry, RULE_TRIAL, STARTER, library, library_groups, rule_library};
-pub use part::{ScenarioPart, Subject};
-pub use read::FILE_BYTES_MAX;
-pub use reference::{keys_of, reference};
-pub use revert::{Reversal, ReversalKind, SettingValue, Untried};
-pub use rule_file::{InvariantFile, RuleFile};
-pub use safeguard::Safeguard;
+pub use reference::{keys_of, markdown, reference};
+pub use scenario::changes::{ByDefault, Changes, key_value};
+pub use scenario::file_kind::FileKind;
+pub use scenario::keys::SettingValue;
+pub use scenario::rule_file::{InvariantFile, RuleFile};
 pub use scenario::{OutsideFiles, Scenario, Selection};
-pub use schema::schema;
-pub use simplification::Simplification;
-pub use source::{Position, Snippet};
-pub use suggest::similar_metrics;
 pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};
-pub use unused::{Difference, UnusedReason, UnusedSetting};
-pub use versions::versions_with;
+pub use text::diagnostic::{Diagnostic, LoadError};
+pub use text::layer::{Layer, LayerKind};
+pub use text::printable;
+pub use text::read::FILE_BYTES_MAX;
+pub use text::source::{Position, Snippet};
+pub use text::suggest::similar_metrics;
 
 /// The text that precedes the violation of a model's counterexample, in the key `that` of an `[[expect]]` table.
 pub const COUNTEREXAMPLE_MARK: &str = "counterexample: ";

@@ -10,9 +10,9 @@ use isrlab_sim::spec::{BrokerSpec, MachineSpec, TimerPhases};
 use itertools::Itertools;
 
 use super::{check_order, clock, set};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Broker, Duration, Machine, ScenarioFile};
+use crate::text::diagnostic::Problem;
 
 /// Returns the brokers, sorted by id.
 pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSpec>, Problem> {

@@ -16,12 +16,12 @@ use isrlab_sim::spec::{self, ClientHost, ConsumerSpec, ProducerSpec};
 
 use super::recorded::Load;
 use super::{Blueprint, InputFiles, claim_name, clock, mirror, or_millis, set, settings, storage};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{
     ArrivalKind, Arrivals, ClientLibrary, ClientVersion, Duration, INT_MAX, Mirror, PRODUCERS_MAX,
     Partitioner, Producer, Rate, Settings,
 };
+use crate::text::diagnostic::Problem;
 
 /// Maximum number of connections from producers to brokers. Each producer has one to each broker.
 const CONNECTIONS_MAX: usize = 1_000_000;

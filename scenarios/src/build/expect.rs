@@ -28,18 +28,18 @@ use isrlab_sim::summary::{METRICS, Metric, PropertyHistory, Subset};
 use itertools::Itertools;
 
 use super::{Blueprint, check_order, check_replica, find};
-use crate::check_names::CheckNames;
-use crate::diagnostic::Problem;
+use crate::allow::check_names::CheckNames;
 use crate::document::Location;
+use crate::document::expression::parse;
+use crate::document::expression::words;
 use crate::expect::{
     ChangeSeries, EventCheck, Expectation, ExpectationTest, ParsedCondition, RunQuantity,
     SampleCheck, SampleQuantity, SampleScope,
 };
-use crate::expression::parse;
-use crate::expression::words;
+use crate::file::part::{ScenarioPart, Subject};
 use crate::file::{Duration, Expect, ExpectedEvents, PartitionChange, ScenarioFile};
-use crate::part::{ScenarioPart, Subject};
-use crate::suggest::{did_you_mean, excerpt};
+use crate::text::diagnostic::Problem;
+use crate::text::suggest::{did_you_mean, excerpt};
 
 /// Where a scenario comes from. It decides which expectations apply.
 #[derive(Clone, Copy, Debug)]

@@ -17,11 +17,11 @@ use itertools::Itertools;
 use super::{
     Blueprint, InputFiles, check_replica, claim_name, find_or_only, or_millis, reassignment,
 };
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{
     BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBroker, Node, Packets,
 };
+use crate::text::diagnostic::Problem;
 
 // The defaults that `Fault` documents.
 const DEFAULT_UNFLUSHED_MS: u64 = 30_000;

@@ -7,8 +7,8 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::ClusterSpec;
 
 use super::Blueprint;
-use crate::diagnostic::Problem;
 use crate::file::FaultKind;
+use crate::text::diagnostic::Problem;
 
 /// The shortest time in which random faults can start.
 const DURATION_MIN: SimDuration = SimDuration::from_secs(1);

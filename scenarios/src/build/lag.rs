@@ -8,9 +8,9 @@ use std::collections::HashSet;
 use isrlab_sim::spec::{LagSpec, ShareGroupSpec};
 
 use super::{Blueprint, claim_name, or_millis, rising_times};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, ShareGroup};
+use crate::text::diagnostic::Problem;
 
 /// Maximum number of mirrors and share groups together.
 const READERS_MAX: usize = 1_000;

@@ -8,9 +8,9 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{LinkOverride, LinkSpec, LinksSpec, Node, RackLink};
 
 use super::{Blueprint, mirror, set};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{DEFAULT_LINKS, Link};
+use crate::text::diagnostic::Problem;
 
 // The one-way latencies that `Link` documents as defaults.
 const DEFAULT_LATENCY: SimDuration = SimDuration::from_micros(500);

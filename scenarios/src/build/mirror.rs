@@ -16,9 +16,9 @@ use isrlab_sim::spec::{
 use itertools::Itertools;
 
 use super::{Blueprint, or_millis, settings};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, Mirror, ScenarioFile, Topic};
+use crate::text::diagnostic::Problem;
 
 /// Maximum number of partitions of all mirrors.
 const COPIES_MAX: usize = 20_000;

@@ -70,12 +70,12 @@ pub(crate) use recorded::InputFiles;
 use rules::OwnRule;
 pub(crate) use share::range_notes;
 
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::Expectation;
 use crate::file::{Duration, NonZeroDuration, ScenarioFile, SignedDuration};
-use crate::suggest::{did_you_mean, excerpt};
 use crate::sweep::SweepSpec;
+use crate::text::diagnostic::Problem;
+use crate::text::suggest::{did_you_mean, excerpt};
 
 /// Maximum number of names that an error message lists, so that it stays readable.
 const LISTED_NAMES_MAX: usize = 20;

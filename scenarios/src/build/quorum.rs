@@ -6,8 +6,8 @@
 use isrlab_sim::spec::{self, ClusterSpec, FaultEffect, LinkSet, QuorumSpec, Voter};
 
 use super::Blueprint;
-use crate::diagnostic::Problem;
 use crate::file::Node;
+use crate::text::diagnostic::Problem;
 
 /// Gives a KRaft cluster its voters, and puts them on their sides of each network partition.
 pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(), Problem> {

@@ -14,10 +14,10 @@ use serde::Deserialize;
 
 use super::recorded::BYTE_ORDER_MARK;
 use super::{Blueprint, InputFiles};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::Fault;
-use crate::suggest::excerpt;
+use crate::text::diagnostic::Problem;
+use crate::text::suggest::excerpt;
 
 /// The description of a valid plan in error messages.
 const ACCEPTED: &str = r#"a JSON file such as {"partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2]}]}"#;

@@ -14,13 +14,13 @@ use isrlab_sim::spec::RecordedArrival;
 use itertools::Itertools;
 
 use super::check_order;
-use crate::check_names::{COLUMNS, ROWS};
-use crate::diagnostic::Problem;
+use crate::allow::check_names::{COLUMNS, ROWS};
+use crate::allow::unused::UnusedSetting;
 use crate::document::Location;
 use crate::file::{Arrivals, Producer};
-use crate::source::position;
-use crate::suggest::{excerpt, nearest};
-use crate::unused::UnusedSetting;
+use crate::text::diagnostic::Problem;
+use crate::text::source::position;
+use crate::text::suggest::{excerpt, nearest};
 
 /// Maximum size of an input file, whose whole text stays in memory.
 const BYTES_MAX: u64 = 512 * 1024 * 1024;
@@ -222,7 +222,7 @@ impl InputFiles {
             return Err(FileError::TooLarge);
         }
 
-        let bytes = crate::read::to_utf8(bytes);
+        let bytes = crate::text::read::to_utf8(bytes);
         let text: Arc<str> =
             str::from_utf8(&bytes)
                 .map(Arc::from)

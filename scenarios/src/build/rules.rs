@@ -21,13 +21,13 @@ use isrlab_sim::spec::invariant::{InvariantSpec, InvariantVariable, StateQuantit
 use itertools::Itertools;
 
 use super::claim_name;
-use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::expression::words;
-use crate::expression::{Comparison, Names, parse, parse_with_comparisons};
+use crate::document::expression::words;
+use crate::document::expression::{Comparison, Names, parse, parse_with_comparisons};
 use crate::file::{self, PROFILE_NAMES, Parameter, ProfileName};
 use crate::library::rule_library;
-use crate::suggest::{did_you_mean, excerpt};
+use crate::text::diagnostic::Problem;
+use crate::text::suggest::{did_you_mean, excerpt};
 
 /// A checked rule file or `[[rule]]` table. Times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,10 +10,10 @@
 use isrlab_sim::engine::SimDuration;
 
 use super::{Blueprint, round_up};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::ExpectationTest;
 use crate::file::{Duration, ScenarioFile};
+use crate::text::diagnostic::Problem;
 
 /// Maximum number of samples of a run, all partitions together.
 const SAMPLES_MAX: u64 = 10_000_000;

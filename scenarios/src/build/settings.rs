@@ -8,9 +8,9 @@ use isrlab_sim::spec::ReplicationSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{ClusterSettings, Settings};
+use crate::text::diagnostic::Problem;
 
 /// Replaces the fields of `defaults` that `given` names, and ignores its other keys. `at` is their table.
 pub(super) fn apply<T: Serialize + DeserializeOwned>(

@@ -12,10 +12,10 @@ use isrlab_protocol::share::{ShareRules, ShareSettings};
 use isrlab_sim::spec::{ClusterSpec, ShareGroupSpec};
 
 use super::{Blueprint, set, settings};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{GroupSettings, Millis, ScenarioFile, Settings, ShareDefect, ShareGroup};
-use crate::versions::versions_with;
+use crate::kafka::versions::versions_with;
+use crate::text::diagnostic::Problem;
 
 /// The settings that have a range, without their prefix.
 const LIMITS: [&str; 3] = [

@@ -8,8 +8,8 @@ use isrlab_protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::spec::{ClusterSpec, Retention, StorageSpec};
 
 use super::{Blueprint, set};
-use crate::diagnostic::Problem;
 use crate::file::{ClusterSettings, Topic};
+use crate::text::diagnostic::Problem;
 
 /// The size of the stored records of a topic without a producer.
 pub(super) const DEFAULT_RECORD_BYTES: u32 = 1_000;

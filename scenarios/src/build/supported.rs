@@ -11,9 +11,9 @@ use isrlab_protocol::{IsrProfile, Profile};
 
 use super::settings::apply;
 use super::{Blueprint, share, throttle, timestamps};
-use crate::diagnostic::Problem;
+use crate::file::schema::SchemaNode;
 use crate::file::{ClusterSettings, Settings};
-use crate::schema::SchemaNode;
+use crate::text::diagnostic::Problem;
 
 /// Returns false for a broker setting that the profile ignores, and true for all other keys.
 pub fn has_effect(key: &str, profile: &Profile) -> bool {

@@ -2,10 +2,10 @@
 //!
 //! Each element of `vary` becomes an [`Axis`]: a key and the values that it takes.
 
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::Sweep;
 use crate::sweep::{Axis, SweepSpec, VaryError};
+use crate::text::diagnostic::Problem;
 
 /// Parses the axes, and refuses two that vary the same key.
 pub(super) fn build(table: &Sweep, at: &Location) -> Result<SweepSpec, Problem> {

@@ -8,10 +8,10 @@ use isrlab_protocol::Profile;
 use isrlab_sim::spec::{ClusterSpec, ThrottleSide, ThrottledReplica};
 
 use super::Blueprint;
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Settings, Topic};
-use crate::suggest::excerpt;
+use crate::text::diagnostic::Problem;
+use crate::text::suggest::excerpt;
 
 /// Whether a key is a setting of replication throttles, and the profile has none.
 pub(super) fn lacks_key(profile: &Profile, key: &str) -> bool {

@@ -13,11 +13,11 @@ use itertools::Itertools;
 
 use super::Blueprint;
 use super::storage::retention;
-use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::expression::words;
+use crate::document::expression::words;
 use crate::file::{ClusterSettings, Millis, Settings, Topic};
-use crate::versions::versions_with;
+use crate::kafka::versions::versions_with;
+use crate::text::diagnostic::Problem;
 
 /// A broker setting has the name of the topic's setting with this prefix.
 const BROKER_PREFIX: &str = "log.";

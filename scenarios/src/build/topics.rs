@@ -12,9 +12,9 @@ use isrlab_sim::spec::{
 };
 
 use super::{Blueprint, claim_name, placement};
-use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, PARTITIONS_MAX, Topic, TopicStart};
+use crate::text::diagnostic::Problem;
 
 /// The index of the leader among the replicas of a partition.
 const LEADER_SLOT: usize = 0;

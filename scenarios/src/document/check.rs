@@ -16,12 +16,12 @@ use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
 use super::{KeyPath, Location, element_count, join, join_dotted_keys};
-use crate::diagnostic::Problem;
+use crate::file::schema::{KIND, SchemaNode, alternatives};
 use crate::file::{Mirror, NAME_PATTERN};
 use crate::kafka;
-use crate::schema::{KIND, SchemaNode, alternatives};
-use crate::source::SourceSpan;
-use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, nearest_by_meaning, quoted_list};
+use crate::text::diagnostic::Problem;
+use crate::text::source::SourceSpan;
+use crate::text::suggest::{RULE_IN_RUST, did_you_mean, excerpt, nearest_by_meaning, quoted_list};
 
 /// Kafka's limit for the length of a topic's name.
 const NAME_BYTES_MAX: usize = 249;

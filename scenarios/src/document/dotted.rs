@@ -11,8 +11,8 @@ use toml_parser::Source;
 use toml_parser::lexer::TokenKind;
 
 use super::{join, unquoted_quantity};
-use crate::diagnostic::Problem;
-use crate::schema::SchemaNode;
+use crate::file::schema::SchemaNode;
+use crate::text::diagnostic::Problem;
 
 /// Parses a scenario.
 ///

@@ -12,7 +12,7 @@ use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 use super::is_name;
-use crate::layer::{Layer, LayerKind};
+use crate::text::layer::{Layer, LayerKind};
 
 /// Adds the parsed `file` of a layer whose spans begin at `start`.
 pub(super) fn add_file<'a>(

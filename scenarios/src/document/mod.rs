@@ -8,6 +8,7 @@
 
 mod check;
 mod dotted;
+pub(crate) mod expression;
 mod merge;
 mod overrides;
 mod precedence;
@@ -25,12 +26,12 @@ use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
 pub(crate) use self::precedence::stronger_keys;
-use crate::diagnostic::Problem;
-use crate::layer::LayerKind;
-use crate::schema::SchemaNode;
-use crate::source::{SourceSpan, Sources};
-use crate::suggest::excerpt;
-use crate::unused::UnusedSetting;
+use crate::allow::unused::UnusedSetting;
+use crate::file::schema::SchemaNode;
+use crate::text::diagnostic::Problem;
+use crate::text::layer::LayerKind;
+use crate::text::source::{SourceSpan, Sources};
+use crate::text::suggest::excerpt;
 
 /// A bandwidth below this many bytes per second gets a note if it has no unit.
 /// A higher limit would catch more forgotten units, but also more deliberately slow links.

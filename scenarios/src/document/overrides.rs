@@ -11,13 +11,13 @@ use toml::de::{DeString, DeTable, DeValue};
 
 use super::merge::{push, shift};
 use super::{join_dotted_keys, label};
-use crate::diagnostic::Problem;
+use crate::file::schema::SchemaNode;
 use crate::file::{DEFAULT_LINKS, Rule};
 use crate::kafka::CLIENTS;
-use crate::layer::{LayerKind, TableKey};
-use crate::schema::SchemaNode;
-use crate::source::{SourceSpan, Sources};
-use crate::suggest::{did_you_mean, excerpt, nearest};
+use crate::text::diagnostic::Problem;
+use crate::text::layer::{LayerKind, TableKey};
+use crate::text::source::{SourceSpan, Sources};
+use crate::text::suggest::{did_you_mean, excerpt, nearest};
 
 /// The most tables that a help text lists, so that it stays short.
 const LISTED_TABLES_MAX: usize = 10;

@@ -12,12 +12,12 @@ use toml::de::{DeString, DeTable, DeValue};
 
 use super::join_dotted_keys;
 use super::overrides::{as_table, named_tables};
-use crate::diagnostic::Problem;
-use crate::layer::LayerKind;
-use crate::schema::SchemaNode;
-use crate::source::{SourceSpan, Sources};
-use crate::suggest::excerpt;
-use crate::unused::UnusedSetting;
+use crate::allow::unused::UnusedSetting;
+use crate::file::schema::SchemaNode;
+use crate::text::diagnostic::Problem;
+use crate::text::layer::LayerKind;
+use crate::text::source::{SourceSpan, Sources};
+use crate::text::suggest::excerpt;
 
 /// The TOML tables that hold defaults, each with the sections that inherit those defaults and can replace them. For
 /// example, a `[[topic]]` inherits from `[settings]`.

@@ -177,7 +177,8 @@ fn written_quantity<'a, Q>(text: &'a str, first: &Limit<'_, Q>) -> Option<&'a st
 /// A limit of 0 needs no suffix, and then gets seconds.
 fn written_unit(text: &str) -> Option<(&str, SimDuration)> {
     let is_digit = |c: char| c.is_ascii_digit();
-    let numbers = crate::expression::words(text).filter(|word| word.starts_with(is_digit));
+    let numbers =
+        crate::document::expression::words(text).filter(|word| word.starts_with(is_digit));
     let suffixes = numbers.map(|number| number.trim_start_matches(|c| is_digit(c) || c == '_'));
     let suffix = suffixes.filter(|suffix| !suffix.is_empty()).last();
 

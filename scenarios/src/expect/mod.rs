@@ -41,7 +41,7 @@ pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
 pub(crate) use sample::{SampleCheck, SampleQuantity, SampleScope};
 
-use crate::source::SourceSpan;
+use crate::text::source::SourceSpan;
 use crate::{COUNTEREXAMPLE_MARK, ScenarioPart, Subject};
 
 /// One checked `[[expect]]` table.

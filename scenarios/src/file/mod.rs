@@ -31,15 +31,16 @@ mod fault_kind;
 mod fuzz;
 mod link;
 mod mirror;
+pub(crate) mod part;
 mod producer;
 mod rule;
+pub(crate) mod schema;
 mod settings;
 mod share_group;
 mod topic;
 mod value;
 mod write;
 
-use crate::part::ScenarioPart;
 use std::collections::BTreeMap;
 
 pub use broker::*;
@@ -55,6 +56,7 @@ use isrlab_protocol::profile::{Defect, Fix};
 pub use isrlab_sim::spec::TimerPhases;
 pub use link::*;
 pub use mirror::*;
+use part::ScenarioPart;
 pub use producer::*;
 pub use rule::*;
 use schemars::JsonSchema;

@@ -10,7 +10,7 @@ use toml_edit::{DocumentMut, Item, Table, Value};
 
 use super::ScenarioFile;
 use crate::LoadError;
-use crate::printable::one_line;
+use crate::text::printable::one_line;
 
 /// A scenario as TOML to which comments can be added. `to_string` returns the text.
 #[derive(Clone, Debug)]

@@ -11,14 +11,14 @@ use super::librdkafka;
 use super::names::{TASKS_MAX, concerns_replication, is_default, setting_in, table_names};
 use super::value::{Value, layers_for, plain_value, property_layer};
 use super::versioned::{BY_VERSION, VersionedSetting};
+use crate::allow::unused::{UnusedReason, UnusedSetting};
 use crate::file::ScenarioFile;
+use crate::file::schema::SchemaNode;
 use crate::kafka::{
     CLIENTS, TOPIC, can_change_result, fixed_default, is_setting_of, setting_names, split_client,
 };
-use crate::layer::Layer;
-use crate::schema::SchemaNode;
-use crate::suggest::nearest;
-use crate::unused::{UnusedReason, UnusedSetting};
+use crate::text::layer::Layer;
+use crate::text::suggest::nearest;
 
 /// The maximum number of unknown names that get a "did you mean" suggestion. Each suggestion requires a comparison with
 /// every known setting.

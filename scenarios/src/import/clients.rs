@@ -6,9 +6,9 @@ use isrlab_protocol::profile::KafkaVersion;
 
 use super::format::file_and_log_error;
 use super::value::{Value, layers_for};
-use crate::diagnostic::LoadError;
 use crate::file::ScenarioFile;
-use crate::layer::Layer;
+use crate::text::diagnostic::LoadError;
+use crate::text::layer::Layer;
 
 /// The rank of all settings except MirrorMaker 2's, which can appear under several prefixes.
 pub(super) const DEFAULT_RANK: usize = 0;

@@ -13,8 +13,8 @@ use itertools::Itertools;
 use super::dump::{LoggedElr, Section};
 use super::java::Entry;
 use super::nodes::{Nodes, RACK, Roles};
+use crate::allow::unused::{UnusedSetting, VERSION};
 use crate::kafka::{ELR, PROTOCOL};
-use crate::unused::{UnusedSetting, VERSION};
 
 /// The names under which a file states the release of Kafka. They are no settings of Kafka.
 const RELEASE_NAMES: [&str; 3] = ["KAFKA_VERSION", "kafka.version", "kafka_version"];

@@ -20,12 +20,12 @@ use super::quorum::{other_voters, voter_without_file};
 use super::read::Files;
 use super::resolve::{Conflict, InForce, MinIsr, Resolver};
 use super::value::{Value, layers_for, property_layer};
+use crate::allow::unused::{BROKERS, CONTROLLERS, UnusedReason, UnusedSetting};
 use crate::build::supported::ignores;
 use crate::file::ScenarioFile;
+use crate::kafka::safeguard::Safeguard;
 use crate::kafka::{FACTOR, MIN_ISR, Readers};
-use crate::layer::Layer;
-use crate::safeguard::Safeguard;
-use crate::unused::{BROKERS, CONTROLLERS, UnusedReason, UnusedSetting};
+use crate::text::layer::Layer;
 
 const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 

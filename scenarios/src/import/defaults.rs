@@ -14,9 +14,9 @@ use super::cluster;
 use super::dump::Section;
 use super::names::is_default;
 use super::versioned::{self, BY_VERSION};
+use crate::file::schema::{SchemaNode, literal_default};
 use crate::file::{Settings, property_value};
 use crate::kafka::{BROKER, FACTOR, PROTOCOL, fixed_default};
-use crate::schema::{SchemaNode, literal_default};
 
 const ACKS: &str = "acks";
 const IDEMPOTENCE: &str = "enable.idempotence";

@@ -6,8 +6,8 @@ use itertools::Itertools;
 
 use super::dump::{self, Refusal, Section};
 use super::java;
-use crate::diagnostic::LoadError;
-use crate::read::{FILE_BYTES_MAX, read_bytes};
+use crate::text::diagnostic::LoadError;
+use crate::text::read::{FILE_BYTES_MAX, read_bytes};
 
 /// The help text that shows how to convert YAML or JSON to Java properties.
 pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the settings of one broker or client, and pass \

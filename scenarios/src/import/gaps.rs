@@ -12,10 +12,10 @@ use itertools::Itertools;
 use super::dump::{Dump, Section};
 use super::nodes::{RACK, ROLES, Roles, VOTERS};
 use super::versioned::client_rules;
+use crate::allow::unused::{PARTIAL_LOG, UnusedReason, UnusedSetting};
 use crate::build::supported::{client_reads, ignores};
+use crate::file::schema::SchemaNode;
 use crate::kafka::{BROKER, MIN_ISR, Readers, is_setting_of};
-use crate::schema::SchemaNode;
-use crate::unused::{PARTIAL_LOG, UnusedReason, UnusedSetting};
 
 /// The first version whose producer has `enable.idempotence` (KIP-98).
 const IDEMPOTENCE_ADDED: KafkaVersion = KafkaVersion::new(0, 11);

@@ -14,11 +14,11 @@ use super::java::Entry;
 use super::names::TASKS_MAX;
 use super::value::Value;
 use super::versioned::MIRROR;
-use crate::diagnostic::LoadError;
+use crate::allow::unused::UnusedReason;
+use crate::file::schema::SchemaNode;
 use crate::file::{Mirror, ScenarioFile};
 use crate::kafka::{fixed_default, is_connect_setting, is_setting, is_setting_of};
-use crate::schema::SchemaNode;
-use crate::unused::UnusedReason;
+use crate::text::diagnostic::LoadError;
 
 const FLUSH: &str = "offset.flush.";
 const HEARTBEATS: &str = "emit.heartbeats.enabled";

@@ -48,10 +48,10 @@ pub(crate) use names::{looks_like_settings, table_names};
 use read::Files;
 use value::{Value, layers_for, property_layer};
 
-use crate::diagnostic::LoadError;
+use crate::allow::unused::{UnusedReason, UnusedSetting};
 use crate::kafka::FACTOR;
-use crate::layer::Layer;
-use crate::unused::{UnusedReason, UnusedSetting};
+use crate::text::diagnostic::LoadError;
+use crate::text::layer::Layer;
 
 /// A value that the files give to the scenario.
 #[derive(Clone, Debug)]

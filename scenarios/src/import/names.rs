@@ -10,11 +10,11 @@ use itertools::Itertools;
 use super::java::{self, Entry};
 use super::librdkafka;
 use crate::file::ScenarioFile;
+use crate::file::schema::SchemaNode;
 use crate::kafka::{
     BROKER, CLIENTS, LAYOUT_SETTINGS, Readers, TOPIC, is_not_simulated, is_setting, is_setting_of,
     setting_names, split_client,
 };
-use crate::schema::SchemaNode;
 
 pub(super) const TASKS_MAX: &str = "tasks.max";
 

@@ -15,8 +15,8 @@ use super::format::{TOPIC_HELP, file_and_log_error};
 use super::java::{Entry, Source};
 use super::names::{is_node_setting, is_settings_key};
 use super::value::Value;
-use crate::diagnostic::LoadError;
 use crate::kafka::{BROKER, Readers, TOPIC, fixed_default, is_setting_of};
+use crate::text::diagnostic::LoadError;
 
 pub(super) const ROLES: &str = "process.roles";
 pub(super) const VOTERS: &str = "controller.quorum.voters";

@@ -10,8 +10,8 @@ use super::account::Account;
 use super::java::Source;
 use super::nodes::{BOOTSTRAP, Nodes, ROLES, Roles, Stated, VOTERS};
 use super::value::Value;
+use crate::allow::unused::{CONTROLLERS, UnusedReason, UnusedSetting};
 use crate::file::{Node, ScenarioFile, VOTERS_MAX};
-use crate::unused::{CONTROLLERS, UnusedReason, UnusedSetting};
 
 /// Returns the list of voters that is simulated: that of the lowest id, where lists with ids come first.
 fn listed_voters(nodes: &Nodes) -> Option<&Stated<Vec<Option<i32>>>> {

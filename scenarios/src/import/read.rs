@@ -26,14 +26,14 @@ use super::names::{
 use super::nodes::{NodeFile, Nodes};
 use super::value::{Value, layers_for};
 use super::{defaults, librdkafka};
-use crate::diagnostic::LoadError;
+use crate::allow::unused::{UnusedReason, UnusedSetting};
+use crate::file::schema::SchemaNode;
 use crate::file::{ClientLibrary, ScenarioFile};
 use crate::kafka::{
     BROKER, CLIENTS, FACTOR, MIN_ISR, can_change_result, fixed_default, is_not_simulated,
     is_setting_of,
 };
-use crate::schema::SchemaNode;
-use crate::unused::{UnusedReason, UnusedSetting};
+use crate::text::diagnostic::LoadError;
 
 /// A file with any of these settings belongs to a broker, even if it also has settings of Connect or librdkafka.
 const BROKER_MARKS: [&str; 4] = ["broker.id", "log.dirs", "node.id", "process.roles"];

@@ -15,8 +15,8 @@ use super::defaults::broker_defaults;
 use super::java::Source;
 use super::nodes::{Node, Nodes, Roles};
 use super::value::Value;
-use crate::diagnostic::LoadError;
 use crate::kafka::{BROKER, FACTOR, MIN_ISR, Readers, fixed_default};
+use crate::text::diagnostic::LoadError;
 
 /// The first version whose controller stores `min.insync.replicas` for the ELR (`ActivationRecordsGenerator`,
 /// `ConfigurationControlManager.maybeGenerateElrSafetyRecords`).

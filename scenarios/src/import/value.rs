@@ -4,11 +4,11 @@ use isrlab_sim::engine::SimDuration;
 
 use super::java::{Entry, Source};
 use super::names::table_names;
-use crate::diagnostic::LoadError;
+use crate::file::schema::SchemaNode;
 use crate::file::{ScenarioFile, parse_size};
 use crate::kafka::{is_setting, split_client};
-use crate::layer::{Layer, LayerKind};
-use crate::schema::SchemaNode;
+use crate::text::diagnostic::LoadError;
+use crate::text::layer::{Layer, LayerKind};
 
 /// The value of one setting in one file.
 #[derive(Clone, Debug)]

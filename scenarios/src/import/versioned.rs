@@ -12,8 +12,8 @@ use isrlab_sim::spec::ClusterSpec;
 
 use super::dump::Section;
 use super::names::is_default;
+use crate::allow::unused::{UnusedReason, UnusedSetting};
 use crate::file::Mirror;
-use crate::unused::{UnusedReason, UnusedSetting};
 
 /// The owner of the settings of all mirrors' clients. Those have the same version.
 pub(super) const MIRROR: &str = "mirror";
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn each_setting_that_depends_on_the_version_has_a_kind() {
-        let kinds = include_str!("../fixed_settings.txt")
+        let kinds = include_str!("../kafka/fixed_settings.txt")
             .lines()
             .filter_map(|line| line.split_once('='))
             .filter(|&(_, default)| default == BY_VERSION)

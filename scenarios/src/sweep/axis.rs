@@ -11,7 +11,7 @@ use isrlab_protocol::value::{parse_bandwidth, parse_duration};
 
 use super::quantity::Quantity;
 use super::range::{self, RangeError, Scale, VALUES_MAX};
-use crate::suggest::excerpt;
+use crate::text::suggest::excerpt;
 
 /// A key and the values that it takes in a sweep.
 #[derive(Clone, Debug, PartialEq)]

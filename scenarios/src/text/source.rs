@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use crate::layer::Layer;
+use crate::text::layer::Layer;
 
 /// Spans from this offset on are in the overrides; lower ones are in the files.
 const OVERRIDES_START: usize = usize::MAX / 2;
@@ -167,7 +167,7 @@ impl Sources {
             0
         };
         let visible: String = line.chars().skip(skipped).take(SNIPPET_CHARS_MAX).collect();
-        let text = crate::printable::one_line(&visible);
+        let text = crate::text::printable::one_line(&visible);
         let before = column - skipped;
         Some(Snippet {
             text,

@@ -11,11 +11,11 @@ use itertools::Itertools;
 use strum::IntoEnumIterator;
 
 use crate::Simplification;
+use crate::allow::unused::{BROKERS, CONTROLLERS, PARTIAL_LOG, VERSION};
 use crate::file::ScenarioFile;
+use crate::file::schema::SchemaNode;
 use crate::kafka;
-use crate::schema::SchemaNode;
-use crate::suggest::{did_you_mean, excerpt};
-use crate::unused::{BROKERS, CONTROLLERS, PARTIAL_LOG, VERSION};
+use crate::text::suggest::{did_you_mean, excerpt};
 
 /// Allows every violation that is not required to hold.
 pub const ALLOW_ALL: &str = "all";

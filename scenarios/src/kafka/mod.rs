@@ -4,10 +4,13 @@
 //! `broker`. A *fixed* setting could change a result but is not simulated, so a user's value is only compared with
 //! its default.
 
+pub(crate) mod safeguard;
+pub(crate) mod versions;
+
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::schema::SchemaNode;
+use crate::file::schema::SchemaNode;
 
 pub(crate) const BROKER: &str = "broker";
 pub(crate) const TOPIC: &str = "topic";
@@ -162,7 +165,7 @@ mod tests {
     /// Ensures that no setting passes a test only because nobody thought of it.
     #[test]
     fn each_setting_is_simulated_or_has_a_default_or_is_harmless() {
-        let harmless = parse(include_str!("../tests/harmless_settings.txt"));
+        let harmless = parse(include_str!("../../tests/harmless_settings.txt"));
         let mut undecided = Vec::new();
         for (owner, table) in [
             ("broker", "settings"),

@@ -6,7 +6,7 @@
 use std::fmt;
 use std::ops::{Deref, Range};
 
-use crate::source::{Position, Snippet, SourceSpan, Sources};
+use crate::text::source::{Position, Snippet, SourceSpan, Sources};
 
 /// The first mistake found in a scenario. Dereferences to its [`Diagnostic`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -14,40 +14,21 @@ use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use crate::diagnostic::LoadError;
 use crate::file::{Mirror, ScenarioFile, Settings, property_value};
+use crate::kafka::safeguard::{SAFE_MIN_ISR, Safeguard};
 use crate::kafka::{self, MIN_ISR};
-use crate::layer::{LayerKind, TableKey};
-use crate::safeguard::{SAFE_MIN_ISR, Safeguard};
 use crate::scenario::Scenario;
-
-const SETTINGS: &str = "settings";
+use crate::scenario::keys::{
+    SECTIONS, SETTINGS, ScenarioKey, SettingValue, display_key, is_default_of, tables, text_of,
+};
+use crate::text::diagnostic::LoadError;
+use crate::text::layer::{LayerKind, TableKey};
 
 /// The default of `offsets.topic.replication.factor`.
 const INTERNAL_REPLICATION_FACTOR: u32 = 3;
 
 /// The keys that select the code of a client.
 const CLIENT_KEYS: [&str; 2] = ["client.library", "client.version"];
-
-/// The sections with the settings of brokers, topics and clients.
-const SECTIONS: [&str; 7] = [
-    SETTINGS,
-    "broker",
-    "topic",
-    "producer",
-    "consumer",
-    "share-group",
-    "mirror",
-];
-
-/// The value of a setting, and its origin.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SettingValue {
-    /// The value without quotes. It is a plain number of milliseconds if the key ends with `.ms`.
-    pub text: String,
-    /// `FILE:LINE`, or an option such as `--set`. Commas separate several; `None` if the user did not write it.
-    pub place: Option<String>,
-}
 
 /// A scenario in which one setting has an earlier value.
 #[derive(Clone, Debug)]
@@ -177,14 +158,6 @@ impl<'a> Reversals<'a> {
             .chain(untried.map(Err))
             .collect()
     }
-}
-
-/// A key that a scenario sets.
-pub(crate) struct ScenarioKey {
-    pub path: TableKey,
-    pub value: SettingValue,
-    /// The index of the layer that has the value.
-    pub layer: usize,
 }
 
 impl ScenarioKey {
@@ -368,50 +341,6 @@ impl Scenario {
         entries
     }
 
-    /// Returns each key of the [`SECTIONS`] with the value that takes effect.
-    pub(crate) fn entries(&self) -> Vec<ScenarioKey> {
-        let sources = &self.input.sources;
-        let mut entries = Vec::new();
-        // Values that a program has built have no layers to undo.
-        let values = self.file().to_value().ok();
-        let Some(mut values) = values.filter(|_| !self.input.is_from_values()) else {
-            return entries;
-        };
-
-        for section in SECTIONS {
-            let section_at = self.blueprint.root.entry(section);
-            for (index, (name, table)) in tables(&mut values, section).into_iter().enumerate() {
-                let table_at = section_at.element(index);
-                for key in table_at.keys() {
-                    let Some(value) = table.get(key).filter(|_| !["name", "id"].contains(&key))
-                    else {
-                        continue;
-                    };
-
-                    let span = table_at.entry(key).span;
-                    let origin = sources.layer(span).origin();
-                    let place = match sources.position(span) {
-                        Some(position) => format!("{origin}:{}", position.line),
-                        None => origin.to_owned(),
-                    };
-                    entries.push(ScenarioKey {
-                        path: TableKey {
-                            section,
-                            table: name.clone(),
-                            key: key.to_owned(),
-                        },
-                        value: SettingValue {
-                            text: text_of(key, value),
-                            place: Some(place),
-                        },
-                        layer: sources.index_of(span),
-                    });
-                }
-            }
-        }
-        entries
-    }
-
     /// Returns the value that all these keys have in `cluster`, which is this scenario's; `None` if they differ.
     fn common_value(&self, paths: &[TableKey], cluster: &ClusterSpec) -> Option<SettingValue> {
         let entries = self.entries();
@@ -517,22 +446,6 @@ impl Scenario {
     }
 }
 
-/// Returns the tables of a section with their names or ids. `[settings]` has an empty name.
-fn tables<'a>(file: &'a mut Value, section: &str) -> Vec<(String, &'a mut Table)> {
-    let name_of = |table: &Table| {
-        let label = table.get("name").or(table.get("id"));
-        label.map_or(String::new(), |label| text_of("", label))
-    };
-    match file.get_mut(section) {
-        Some(Value::Table(table)) => vec![(String::new(), table)],
-        Some(Value::Array(array)) => {
-            let tables = array.iter_mut().filter_map(Value::as_table_mut);
-            tables.map(|table| (name_of(table), table)).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
 /// Returns Kafka's default for a key of a topic; `None` for another key, or if it is not known.
 fn topic_default(path: &TableKey, profile: &Profile) -> Option<SettingValue> {
     if path.section != "topic" {
@@ -560,13 +473,6 @@ fn default_among(defaults: &Settings, key: &str) -> Option<SettingValue> {
     })
 }
 
-/// Whether a setting of brokers is the default of a table's `key`, in the same unit.
-pub(crate) fn is_default_of(setting: &str, key: &str) -> bool {
-    setting == key
-        || setting.strip_prefix("log.") == Some(key)
-        || (setting, key) == ("message.max.bytes", "max.message.bytes")
-}
-
 /// Whether Kafka has a default for the key.
 fn is_kafka_setting(TableKey { section, key, .. }: &TableKey) -> bool {
     match *section {
@@ -584,30 +490,6 @@ fn is_kafka_setting(TableKey { section, key, .. }: &TableKey) -> bool {
         // Kafka takes it when a topic is created, and not as a setting of the topic.
         "topic" if key == "replication.factor" => true,
         _ => kafka::is_setting(key),
-    }
-}
-
-/// Returns the name of a setting that these tables share.
-pub(crate) fn display_key(paths: &[TableKey]) -> String {
-    let TableKey {
-        section,
-        table,
-        key,
-    } = &paths[0];
-    if *section == SETTINGS {
-        key.clone()
-    } else if paths.len() == 1 {
-        format!("{section}.{table}.{key}")
-    } else {
-        format!("{section}.{key}")
-    }
-}
-
-/// Returns a value as [`SettingValue::text`].
-fn text_of(key: &str, value: &Value) -> String {
-    match value {
-        Value::String(text) if !key.ends_with(".ms") => text.clone(),
-        _ => property_value(key, value),
     }
 }
 

@@ -7,6 +7,8 @@
 //! A *kind* is one value of a table's `kind` key, such as `crash` in `[[fault]]`. The module
 //! [`crate::file`] explains the `x-` keywords.
 
+mod defaults;
+
 use std::sync::{LazyLock, OnceLock};
 
 use itertools::Itertools;
@@ -16,7 +18,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::file::{INT_MAX, NAME_PATTERN, ScenarioFile, Settings};
-use crate::suggest::quoted_list;
+use crate::text::suggest::quoted_list;
 
 /// The key that selects the variant of a table.
 pub(crate) const KIND: &str = "kind";
@@ -64,7 +66,7 @@ static DERIVED: LazyLock<Schema> = LazyLock::new(|| {
 
 /// Ends the description of each of the protocol's settings with its default.
 fn add_defaults(schema: &mut Schema) {
-    for (table, defaults) in crate::defaults::by_table() {
+    for (table, defaults) in defaults::by_table() {
         for (name, default) in defaults {
             let path = format!("/$defs/{table}/properties/{name}/description");
             // A table's own key, such as `rules`, can have the name of a field that the schema skips.

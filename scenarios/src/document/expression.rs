@@ -16,9 +16,9 @@ use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
 use syn::{Expr, ExprBinary, ExprCall, Lit, UnOp};
 
-use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::suggest::{RULE_IN_RUST, did_you_mean, excerpt, labelled_metrics};
+use crate::text::diagnostic::Problem;
+use crate::text::suggest::{RULE_IN_RUST, did_you_mean, excerpt, labelled_metrics};
 
 /// Describes the accepted syntax, for error messages.
 const SYNTAX: &str = "names, whole numbers, durations such as 500ms or 1.5s, true, false, parentheses, \

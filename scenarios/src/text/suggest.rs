@@ -181,7 +181,8 @@ pub(crate) fn quoted_list(words: &[&str]) -> String {
 pub(crate) fn excerpt(text: &str) -> String {
     const CHARS_MAX: usize = 60;
     let mut chars = text.chars();
-    let mut short = crate::printable::one_line(&chars.by_ref().take(CHARS_MAX).collect::<String>());
+    let mut short =
+        crate::text::printable::one_line(&chars.by_ref().take(CHARS_MAX).collect::<String>());
     if chars.next().is_some() {
         short.push('…');
     }

@@ -24,9 +24,9 @@ use isrlab_protocol::membership::IsrRule;
 use itertools::Itertools;
 
 use crate::build::rules::{OwnRule, ProfileError};
-use crate::diagnostic::LoadError;
-use crate::rule_file::RuleFile;
+use crate::scenario::rule_file::RuleFile;
 use crate::scenario::{Scenario, Selection};
+use crate::text::diagnostic::LoadError;
 
 /// The user's changes to a scenario, not yet checked.
 #[derive(Clone, Debug, Default)]

@@ -12,20 +12,20 @@ use isrlab_protocol::profile::ClientProfile;
 use isrlab_protocol::timestamp::Compression;
 use itertools::Itertools;
 
+use super::many_sends;
+use crate::allow::unused::UnusedSetting;
 use crate::build::clients::client_profile;
 use crate::build::range_notes;
 use crate::build::supported::{client_reads, has_setting, ignores};
-use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings, property_value};
-use crate::import::{broker_defaults, has_value, profile_names, table_names};
+use crate::file::schema::SchemaNode;
+use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings};
+use crate::import::{has_value, profile_names, table_names};
 use crate::kafka::CLIENTS;
-use crate::layer::{Layer, LayerKind, TableKey};
-use crate::many_sends;
-use crate::revert::ScenarioKey;
+use crate::kafka::versions::versions_with;
 use crate::scenario::Scenario;
-use crate::schema::SchemaNode;
+use crate::scenario::keys::ScenarioKey;
 use crate::sweep::Axis;
-use crate::unused::UnusedSetting;
-use crate::versions::versions_with;
+use crate::text::layer::{Layer, LayerKind, TableKey};
 
 /// A value of the file can equal only one value of an axis, so two cells find each override that it hides.
 const SAMPLED_VALUES: usize = 2;
@@ -203,14 +203,6 @@ impl Scenario {
         given.is_some_and(|given| self.is_default(name, &given))
     }
 
-    /// Whether each selected profile has this value for a key of `[settings]` that is not given.
-    pub(crate) fn is_default(&self, name: &str, given: &str) -> bool {
-        // The user may have written a unit.
-        let given = property_value(name, &given.into());
-        let mut profiles = self.selected().iter();
-        profiles.all(|profile| has_value(&broker_defaults(profile), name, &given))
-    }
-
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.
     fn sample_cells(&self, axes: &[Axis]) -> impl Iterator<Item = Scenario> {
         // `range_notes` must see every value of a share group's setting, because Kafka may refuse any of them.
@@ -241,18 +233,6 @@ impl Scenario {
             self.at(&point.into_iter().collect::<Vec<_>>()).ok()
         });
         cells.chain(axes.is_empty().then(|| self.clone()))
-    }
-
-    /// Returns the overrides that no later layer has replaced, each with its key without `settings.`.
-    pub(crate) fn applied_overrides(&self) -> impl Iterator<Item = (&str, &Layer)> {
-        self.blueprint
-            .root
-            .override_spans()
-            .into_iter()
-            .filter_map(|span| {
-                let layer = self.input.sources.layer(span);
-                Some((layer.key()?.trim_start_matches("settings."), layer))
-            })
     }
 
     /// Returns the layers of `--set` without which the specifications are the same.

@@ -7,16 +7,16 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
 use crate::build::supported::ignores;
-use crate::diagnostic::LoadError;
 use crate::document::stronger_keys;
 use crate::file::ScenarioFile;
-use crate::file_kind::FileKind;
+use crate::file::schema::SchemaNode;
 use crate::import::{Holder, Properties, Simulated, WrittenValue};
 use crate::kafka::{BROKER, Readers, is_setting_of};
-use crate::layer::{Layer, TableKey};
-use crate::revert::{ScenarioKey, display_key, is_default_of};
+use crate::scenario::file_kind::FileKind;
+use crate::scenario::keys::{ScenarioKey, display_key, is_default_of};
 use crate::scenario::{Runs, Scenario};
-use crate::schema::SchemaNode;
+use crate::text::diagnostic::LoadError;
+use crate::text::layer::{Layer, TableKey};
 
 impl Scenario {
     /// Gives the brokers and clients the settings that are in force with `files`. A file can hold Java properties,

@@ -3,8 +3,8 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use crate::diagnostic::LoadError;
-use crate::source::position;
+use crate::text::diagnostic::LoadError;
+use crate::text::source::position;
 
 /// Maximum size of a scenario file in bytes. Long recordings belong in a CSV file of their own.
 pub const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;

@@ -6,10 +6,10 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use crate::diagnostic::LoadError;
+use crate::file::schema::SchemaNode;
 use crate::import::{YAML_HELP, is_dump, is_yaml, looks_like_settings};
-use crate::read::to_utf8;
-use crate::schema::SchemaNode;
+use crate::text::diagnostic::LoadError;
+use crate::text::read::to_utf8;
 
 /// Number of bytes at the start of a file that decide its kind.
 const HEAD_BYTES: u64 = 64 * 1024;

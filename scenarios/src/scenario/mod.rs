@@ -3,6 +3,12 @@
 //! A scenario keeps the text of each [`Layer`], which is a file or an override. To add a layer, it loads all layers
 //! again.
 
+pub(crate) mod changes;
+pub(crate) mod file_kind;
+pub(crate) mod keys;
+pub(crate) mod rule_file;
+mod settings_files;
+
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -17,24 +23,24 @@ use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::summary::{MetricId, RunSummary, Subset};
 use itertools::Itertools;
 
+use crate::allow::check_names::CheckNames;
+use crate::allow::unused::UnusedSetting;
 use crate::build::rules::{self, OwnRule, ProfileError};
 use crate::build::{Blueprint, InputFile, InputFiles, Origin, check_formula_names, supported};
-use crate::check_names::CheckNames;
-use crate::diagnostic::{LoadError, Problem};
 use crate::document::ScenarioDocument;
 use crate::expect::{Expectation, ExpectationObserver, ExpectationResult, ExpectationTest};
 use crate::file::ScenarioFile;
-use crate::file_kind::FileKind;
+use crate::file::schema::SchemaNode;
 use crate::import::Properties;
-use crate::layer::{Layer, LayerKind};
 use crate::library::{RULE_TRIAL, library};
-use crate::read::read_file;
-use crate::rule_file::{InvariantFile, RuleFile};
-use crate::schema::SchemaNode;
-use crate::source::Sources;
-use crate::suggest::{nearest, quoted_list};
+use crate::scenario::file_kind::FileKind;
+use crate::scenario::rule_file::{InvariantFile, RuleFile};
 use crate::sweep::{Axis, SweepSpec};
-use crate::unused::UnusedSetting;
+use crate::text::diagnostic::{LoadError, Problem};
+use crate::text::layer::{Layer, LayerKind};
+use crate::text::read::read_file;
+use crate::text::source::Sources;
+use crate::text::suggest::{nearest, quoted_list};
 
 /// Keys that only select, sample or judge runs. Overriding them keeps the expectations of a built-in scenario.
 const RUN_KEYS: [&str; 4] = ["allow", "seed", "sample.every", "compare"];

@@ -13,16 +13,16 @@ use itertools::Itertools;
 use serde::de::DeserializeOwned;
 
 use crate::build::rules;
-use crate::diagnostic::{LoadError, Problem};
 use crate::document::{Location, ScenarioDocument, rule_name};
+use crate::file::schema::SchemaNode;
 use crate::file::{self, Rule, ScenarioFile};
-use crate::file_kind::FileKind;
-use crate::layer::{Layer, LayerKind};
 use crate::library::rule_library;
-use crate::read::read_file;
-use crate::schema::SchemaNode;
-use crate::source::Sources;
-use crate::suggest::did_you_mean;
+use crate::scenario::file_kind::FileKind;
+use crate::text::diagnostic::{LoadError, Problem};
+use crate::text::layer::{Layer, LayerKind};
+use crate::text::read::read_file;
+use crate::text::source::Sources;
+use crate::text::suggest::did_you_mean;
 
 /// A checked file with the keys of a [`Rule`].
 #[derive(Clone, Debug)]
