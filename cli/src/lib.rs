@@ -28,6 +28,10 @@ mod facade {
     pub(crate) mod scenario;
 }
 
+// Public only for the `isrlab` command and the tests of the models.
+#[doc(hidden)]
+pub mod model_args;
+
 pub use facade::error::Error;
 pub use facade::model_check::{ModelCheck, ModelResults};
 pub use facade::results::{Results, Run};

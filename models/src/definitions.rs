@@ -29,6 +29,9 @@ pub struct Definitions {
     pub(crate) invariants: Vec<(file::Invariant, InvariantSpec)>,
     /// The broker settings after `--set`.
     pub(crate) settings: Settings,
+    /// Whether the user has given a rule, a formula or a file of invariants.
+    pub(crate) has_own_work: bool,
+    has_overrides: bool,
 }
 
 impl Definitions {
@@ -48,10 +51,8 @@ impl Definitions {
                 SETTINGS.join(" and ")
             )));
         }
-        if rules.is_empty()
-            && invariants.is_empty()
-            && let Some((key, _)) = overrides.iter().find(|(key, _)| key != LAG_TIME)
-        {
+        let has_own_work = !(rules.is_empty() && invariants.is_empty());
+        if !has_own_work && let Some((key, _)) = overrides.iter().find(|(key, _)| key != LAG_TIME) {
             return Err(CheckError::Invalid(format!(
                 "--set {key} needs your own --rule or --invariants, because no built-in profile reads it"
             )));
@@ -78,7 +79,14 @@ impl Definitions {
                 .flat_map(|file| file.tables.into_iter().zip(file.invariants))
                 .collect(),
             settings: scenario.file().settings.clone().unwrap_or_default(),
+            has_own_work,
+            has_overrides: !overrides.is_empty(),
         })
+    }
+
+    /// Whether the user has defined and changed nothing.
+    pub(crate) fn is_empty(&self) -> bool {
+        !(self.has_own_work || self.has_overrides)
     }
 
     /// Returns the formulas for the model of one kind of reader.
@@ -121,6 +129,12 @@ impl Definitions {
     /// Returns the names of the user's ISR rules.
     pub fn isr_rule_names(&self) -> impl Iterator<Item = &str> {
         self.rules.iter().map(|(table, _)| table.name())
+    }
+
+    /// Returns the names of the user's ISR rules, and then those of the formulas.
+    pub fn rule_names(&self) -> impl Iterator<Item = &str> {
+        let formulas = self.formulas.iter().map(|formula| formula.name.as_str());
+        self.isr_rule_names().chain(formulas)
     }
 
     /// Whether there is an ISR rule or a formula of the user.

@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::LoadError;
 
-/// The reason why a check has no results. Messages write a parameter as `--name`, like the documentation.
+/// The reason why a check has no results. Messages write an option as `--name`, like the documentation.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckError {
     /// A rule, an invariant or an override has a mistake.
@@ -14,7 +14,7 @@ pub enum CheckError {
     /// A number is too small or too large for the model.
     #[error("--{name} {value} is out of range; accepted are {} to {}", range.start(), range.end())]
     OutOfRange {
-        /// The parameter, without dashes.
+        /// The option, without dashes.
         name: &'static str,
         /// The refused number.
         value: u32,

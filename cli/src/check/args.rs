@@ -1,22 +1,20 @@
 //! The command line of `check` and `explore`.
 //!
-//! Each entry of [`CHECKS`] becomes a subcommand, and each of its parameters an option. clap cannot derive that
-//! from a table, so [`ModelArgs`] implements its traits by hand.
+//! [`ModelArgs`] has a subcommand for each model. [`ModelCommand`] adds the options that all models share to each.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::PossibleValuesParser;
-use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
+use isrlab::model_args::ModelArgs;
 use isrlab_checker::Limits;
-use isrlab_models::check::{CheckRequest, ModelFamily};
-use isrlab_models::parameter::{ModelParameter, ParameterKind, ParameterValues};
-use isrlab_models::{CHECKS, find_check};
+use isrlab_models::check::CheckRequest;
 use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
 use isrlab_sim::engine::SimDuration;
+use itertools::Itertools;
 
+use super::given::GivenOptions;
 use crate::args::{GateArgs, OutputOptions};
 use crate::scenario::print_selected;
 
@@ -32,9 +30,6 @@ Exit codes:
      property was never tested; in a test, anything was never tested
   4  nothing was checked
   5  two searches disagree, which is a bug in isrlab";
-
-/// The help of an option omits a longer list of names. Its text must then say where to find them.
-const LISTED_NAMES_MAX: usize = 20;
 
 /// How much of each counterexample the text shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -99,10 +94,10 @@ pub(crate) struct Common {
 }
 
 /// The arguments of `check`.
-pub(crate) type CheckArgs = ModelArgs<Common>;
+pub(crate) type CheckArgs = ModelCommand<Common>;
 
 /// The arguments of `explore`.
-pub(crate) type ExploreArgs = ModelArgs<Listen>;
+pub(crate) type ExploreArgs = ModelCommand<Listen>;
 
 // The options of `explore`, for all models.
 #[derive(Args, Clone, Debug)]
@@ -114,23 +109,23 @@ pub(crate) struct Listen {
     pub search: SearchOptions,
 }
 
-/// The selected check, the values of its parameters, and the options that all checks share.
-/// Each check is a subcommand.
+/// The selected model with its arguments, and the options that all models share.
 #[derive(Clone, Debug)]
-pub(crate) struct ModelArgs<T> {
-    pub check: &'static ModelFamily,
-    pub values: ParameterValues,
+pub(crate) struct ModelCommand<T> {
+    pub model: Box<ModelArgs>,
+    /// The model's arguments as text, for the commands that the results suggest.
+    pub given: GivenOptions,
     pub options: T,
 }
 
-impl<T> ModelArgs<T> {
-    /// Builds the request for the searches. Fails if a parameter cannot be resolved, such as an invalid rule file.
+impl<T> ModelCommand<T> {
+    /// Builds the request for the searches. Fails if an argument cannot be resolved, such as an invalid rule file.
     pub(crate) fn request(&self, options: &SearchOptions) -> Result<CheckRequest, RunError> {
-        let mut values = self.values.clone();
-        values.resolve(print_selected).map_err(RunError::refused)?;
-
+        let request = self
+            .model
+            .request(print_selected)
+            .map_err(RunError::refused)?;
         Ok(CheckRequest {
-            values,
             limits: Limits {
                 max_states: options.max_states,
                 timeout: options
@@ -142,74 +137,18 @@ impl<T> ModelArgs<T> {
             properties: options.properties.clone(),
             gate: options.gate.to_gate(),
             strict: options.strict,
-            ..CheckRequest::default()
+            ..request
         })
     }
 }
 
-/// Returns the command-line option for a parameter of a check.
-fn option(parameter: &ModelParameter) -> Arg {
-    let ModelParameter {
-        name,
-        kind,
-        about,
-        any_text,
-        ..
-    } = parameter;
-    let has_many_names = parameter.accepted().len() > LISTED_NAMES_MAX;
-    let arg = Arg::new(name).long(name).help(about);
-
-    match kind {
-        ParameterKind::Number { default } => {
-            let default = default.map_or(String::new(), |default| format!(" [default: {default}]"));
-            arg.value_name("N")
-                .value_parser(clap::value_parser!(u32))
-                .help(format!("{about}{default}"))
-        }
-        ParameterKind::Time => arg.value_name("N-or-DURATION"),
-        // clap would refuse the names of releases, and combined conditions.
-        ParameterKind::Names(names) if matches!(*name, "profile" | "condition") => {
-            let arg = arg
-                .value_name("NAME")
-                .value_delimiter(',')
-                .action(ArgAction::Append);
-            if has_many_names {
-                return arg;
-            }
-            arg.help(format!("{about} [possible values: {}]", names().join(", ")))
-        }
-        // The value is free text, and `any_text` is its name in the help. Commas do not split it.
-        ParameterKind::Names(_) if any_text.is_some() => {
-            arg.value_name(*any_text).action(ArgAction::Append)
-        }
-        ParameterKind::Names(names) => arg
-            .value_name("NAME")
-            .value_parser(PossibleValuesParser::new(names()))
-            .hide_possible_values(has_many_names)
-            .value_delimiter(',')
-            .action(ArgAction::Append),
-        ParameterKind::Flag => arg.action(ArgAction::SetTrue),
-    }
-}
-
-impl<T: Args> FromArgMatches for ModelArgs<T> {
+impl<T: Args> FromArgMatches for ModelCommand<T> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let missing = || clap::Error::new(ErrorKind::MissingSubcommand);
-        let (name, matches) = matches.subcommand().ok_or_else(missing)?;
-        let check = find_check(name).ok_or_else(missing)?;
-
-        let mut values = ParameterValues::new(check.parameters);
-        for ModelParameter { name, .. } in check.parameters {
-            for text in matches.get_raw(name).into_iter().flatten() {
-                values
-                    .parse(name, &text.to_string_lossy())
-                    .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))?;
-            }
-        }
-
+        let model = Box::new(ModelArgs::from_arg_matches(matches)?);
+        let (name, matches) = matches.subcommand().expect("a model was selected");
         Ok(Self {
-            check,
-            values,
+            model,
+            given: GivenOptions::new(name, matches),
             options: T::from_arg_matches(matches)?,
         })
     }
@@ -220,14 +159,9 @@ impl<T: Args> FromArgMatches for ModelArgs<T> {
     }
 }
 
-impl<T: Args> Subcommand for ModelArgs<T> {
+impl<T: Args> Subcommand for ModelCommand<T> {
     fn augment_subcommands(command: Command) -> Command {
-        let subcommand = |check: &ModelFamily| {
-            let command = Command::new(check.name)
-                .visible_aliases(check.alias)
-                .about(check.about)
-                .args(check.parameters.iter().map(option));
-
+        let add_shared_options = |command: Command| {
             // clap's long layout would take three lines for each option.
             let help = Arg::new("help")
                 .short('h')
@@ -238,13 +172,14 @@ impl<T: Args> Subcommand for ModelArgs<T> {
         };
 
         // The error for an unknown name shows the usage, and so the accepted names.
-        let names = CHECKS.map(|check| check.name).join("|");
+        let command = ModelArgs::augment_subcommands(command);
+        let names = command.get_subcommands().map(Command::get_name).join("|");
         let usage = format!("isrlab {} <{names}> [OPTIONS]", command.get_name());
         command
             .override_usage(usage)
             .subcommand_required(true)
             .arg_required_else_help(true)
-            .subcommands(CHECKS.into_iter().map(subcommand))
+            .mut_subcommands(add_shared_options)
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
@@ -252,6 +187,6 @@ impl<T: Args> Subcommand for ModelArgs<T> {
     }
 
     fn has_subcommand(name: &str) -> bool {
-        find_check(name).is_some()
+        ModelArgs::has_subcommand(name)
     }
 }

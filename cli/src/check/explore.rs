@@ -41,10 +41,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let (address, listener) = listen(args.options.port)?;
 
     crate::output::note("Searching for a counterexample...");
-    let results = args
-        .check
-        .run(&request, &mut |_| ())
-        .map_err(RunError::refused)?;
+    let results = request.run(&mut |_| ()).map_err(RunError::refused)?;
     // The first cell is the most important one.
     let Some(cell) = results.selected_cells().next() else {
         return Ok(ExitCode::NothingRan);

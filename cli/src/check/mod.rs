@@ -6,6 +6,8 @@
 
 mod args;
 mod explore;
+mod given;
+mod next_commands;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -13,11 +15,9 @@ use std::path::{Path, PathBuf};
 pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
-use isrlab_checker::{PropertyKind, Verdict};
+use isrlab_checker::Verdict;
 use isrlab_models::CheckError;
 use isrlab_models::check::{CheckRequest, ModelCell, ModelCheckResults, SearchProgress};
-use isrlab_models::parameter::{Argument, ParameterValues};
-use isrlab_protocol::Profile;
 use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
 };
@@ -26,8 +26,8 @@ use isrlab_runner::folder::{
     AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
 };
 use isrlab_runner::{CheckTotal, ExitCode, Fact, Observation, Outcome, RunError, quoted};
-use isrlab_scenarios::RULE_TRIAL;
 use itertools::Itertools;
+use next_commands::{counterexample_command, fuzz_command, trial_command};
 use serde_json::json;
 
 use crate::progress::Display;
@@ -45,7 +45,7 @@ fn search(args: &CheckArgs, request: &CheckRequest) -> Result<ModelCheckResults,
     let display = Display::new(is_shown, "{msg}");
 
     let mut last_line = None;
-    let results = args.check.run(request, &mut |progress| {
+    let results = request.run(&mut |progress| {
         let SearchProgress {
             finished,
             searches,
@@ -77,9 +77,10 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
     request.threads = args.options.threads.map(usize::from);
     request.limits.interrupt = Some(interrupt::catch());
-    let name = args.check.name;
+    let family = request.options.family();
+    let name = family.name;
     let common = &args.options;
-    if common.save.is_some() && !args.check.has_scenarios {
+    if common.save.is_some() && !family.has_scenarios {
         return Err(RunError::refused(
             "--save: the simulator cannot replay this model; use --out DIR to write its counterexamples as text",
         ));
@@ -112,9 +113,9 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     };
     checks.extend(results.checks(|trace| counterexample_text(trace, Detail::Story)));
     let mut view = CheckView {
-        counterexample_command: counterexample_command(args, &request.values, &results),
-        trial_command: trial_command(&request.values),
-        fuzz_command: fuzz_command(&request.values, &results),
+        counterexample_command: counterexample_command(args, &request.options, &results),
+        trial_command: trial_command(&args.given, &request.options),
+        fuzz_command: fuzz_command(&args.given, &request.options, &results),
         ..view(common)
     };
 
@@ -197,132 +198,6 @@ fn shows_savable_counterexample(common: &Common, results: &ModelCheckResults) ->
         cell.verdict == Verdict::Violated && matches!(results.scenario(cell), Ok(Some(_)))
     };
     !common.search.properties.is_empty() && results.selected_cells().next().is_some_and(can_save)
-}
-
-/// Returns the command that shows the most important counterexample.
-fn counterexample_command(
-    args: &CheckArgs,
-    values: &ParameterValues,
-    results: &ModelCheckResults,
-) -> Option<String> {
-    // The table omits a secondary probe, so its name would mean nothing to the reader.
-    let is_omitted = |cell: &ModelCell| {
-        cell.kind == PropertyKind::Probe && results.secondary.contains(&cell.property.as_str())
-    };
-    // An unconfirmed result can lack a counterexample.
-    let cell = results
-        .selected_cells()
-        .filter(|cell| !is_omitted(cell))
-        .find(|cell| {
-            cell.verdict == Verdict::Violated
-                || (cell.is_unconfirmed && results.trace(cell).is_some())
-        })?;
-
-    let profile = cell.profile.as_str();
-    let mut command = format!("isrlab check {}", results.check);
-    let mut parameters = args.check.parameters;
-    // The first parameter of each check selects the profiles.
-    let profile_parameter = &args.check.parameters[0];
-    // Narrow it to the cell's profile. With rules, keep it as it is: the name of a rule is not
-    // that of its file, and `--set` may name each of the rules.
-    if !values.definitions.has_rules() && profile_parameter.accepted().contains(&profile) {
-        command += &format!(" --{} {profile}", profile_parameter.name);
-        parameters = &parameters[1..];
-    }
-
-    for name in parameters.iter().map(|parameter| parameter.name) {
-        match &cell.condition {
-            Some(condition) if name == "condition" => {
-                command += &format!(" --condition {condition}")
-            }
-            _ => {
-                for argument in values.arguments(name) {
-                    command += &option_text(name, argument);
-                }
-            }
-        }
-    }
-    Some(format!("{command} --property {}", cell.property))
-}
-
-/// Returns the command that runs the timed trial with the user's ISR rules; `None` without such a rule.
-///
-/// It keeps only the rules' parameters of `--set`, because the trial's limits are for its own settings.
-fn trial_command(values: &ParameterValues) -> Option<String> {
-    if !values.definitions.has_isr_rules() {
-        return None;
-    }
-
-    let mut command = format!("isrlab sweep {RULE_TRIAL}");
-    for argument in values.arguments("rule") {
-        command += &option_text("rule", argument);
-    }
-    for argument in values.arguments("set") {
-        if let Argument::Name(assignment) = argument
-            && assignment.starts_with("rule.")
-        {
-            command += &option_text("set", argument);
-        }
-    }
-
-    // The trial compares each rule with the version below it, so both must be named.
-    for version in versions(values) {
-        command += &format!(" --profile {version}");
-        for name in values.definitions.isr_rule_names() {
-            command += &format!(" --profile {version}+{name}");
-        }
-    }
-    Some(command)
-}
-
-/// Returns the command that fuzzes the user's ISR rules with the same options; `None` without such a rule.
-fn fuzz_command(values: &ParameterValues, results: &ModelCheckResults) -> Option<String> {
-    if !values.definitions.has_isr_rules() {
-        return None;
-    }
-
-    let mut command = "isrlab fuzz".to_owned();
-    for name in ["rule", "invariants", "set"] {
-        for argument in values.arguments(name) {
-            command += &option_text(name, argument);
-        }
-    }
-
-    for version in versions(values) {
-        command += &format!(" --profile {version}");
-    }
-
-    // A simulation has no `--gap`. In it, a follower keeps up if it fetches twice in the lag time.
-    if results.has_short_gap {
-        command += " --allow stays-in-isr --allow new-leader-keeps-isr";
-    }
-    Some(command)
-}
-
-/// Returns the names of the selected Kafka versions. A bare ISR rule is left out, because it has no modern controller.
-fn versions(values: &ParameterValues) -> Vec<&str> {
-    let profiles = values.names("profile").into_iter();
-    let bases = profiles.filter_map(|name| name.split('+').next());
-    let is_version = |base: &&str| {
-        Profile::VERSIONS
-            .iter()
-            .any(|version| version.name() == *base)
-    };
-    bases.unique().filter(is_version).collect()
-}
-
-/// Formats an option for a shell, with a leading space.
-fn option_text(name: &str, argument: &Argument) -> String {
-    match argument {
-        Argument::Number(value) => format!(" --{name} {value}"),
-        Argument::Duration(value) => format!(" --{name} {value}"),
-        // Without the `=`, clap would read the value as another option.
-        Argument::Name(value) if value.starts_with('-') => {
-            format!(" --{name}={}", quoted(value))
-        }
-        Argument::Name(value) => format!(" --{name} {}", quoted(value)),
-        Argument::Flag => format!(" --{name}"),
-    }
 }
 
 /// Converts the options that select what the document shows.

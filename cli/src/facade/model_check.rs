@@ -2,12 +2,11 @@
 
 use isrlab_checker::{Limits, Report};
 use isrlab_models::check::CheckRequest;
-use isrlab_models::parameter::ParameterValues;
-use isrlab_models::{CHECKS, find_check};
 use isrlab_reports::document::check::{Detail, counterexample_text};
-use isrlab_runner::{CheckTotal, Outcome};
+use isrlab_runner::{CheckTotal, Gate, Outcome};
 
 use super::error::Error;
+use crate::model_args::ModelArgs;
 
 /// A search of every run of a built-in model, like `isrlab check`.
 ///
@@ -18,7 +17,9 @@ use super::error::Error;
 pub struct ModelCheck {
     name: String,
     parameters: Vec<(String, String)>,
-    request: CheckRequest,
+    gate: Gate,
+    strict: bool,
+    limits: Limits,
 }
 
 /// The results of a [`ModelCheck`].
@@ -42,7 +43,9 @@ impl ModelCheck {
         ModelCheck {
             name: name.into(),
             parameters: Vec::new(),
-            request: CheckRequest::default(),
+            gate: Gate::default(),
+            strict: false,
+            limits: Limits::default(),
         }
     }
 
@@ -58,26 +61,26 @@ impl ModelCheck {
 
     /// Demands that this property is tested and holds, even if it is a probe or its violation is known.
     pub fn require(mut self, property: &str) -> Self {
-        self.request.gate.require.push(property.into());
+        self.gate.require.push(property.into());
         self
     }
 
     /// Tolerates a violation of this guarantee. `all` stands for each one that is not required.
     pub fn allow(mut self, property: &str) -> Self {
-        self.request.gate.allow.push(property.into());
+        self.gate.allow.push(property.into());
         self
     }
 
     /// Makes it a test, as your own rule or formula or [`require`](Self::require) does. A loss that the settings allow
     /// then fails, and an untested action or property makes the results incomplete.
     pub fn strict(mut self) -> Self {
-        self.request.strict = true;
+        self.strict = true;
         self
     }
 
     /// Limits the states of each search, and the time and memory of all.
     pub fn limits(mut self, limits: Limits) -> Self {
-        self.request.limits = limits;
+        self.limits = limits;
         self
     }
 
@@ -86,23 +89,17 @@ impl ModelCheck {
     /// # Errors
     /// If a name is unknown, a value or a file has a mistake, or two searches disagree.
     pub fn run(&self) -> Result<ModelResults, Error> {
-        let name = &self.name;
-        let check = find_check(name).ok_or_else(|| {
-            let accepted = CHECKS.map(|check| check.name).join(", ");
-            Error::Invalid(format!("unknown check {name:?}; accepted are {accepted}"))
-        })?;
-
-        let mut values = ParameterValues::new(check.parameters);
-        for (name, value) in &self.parameters {
-            values.parse(name, value)?;
-        }
-        values.resolve(|_, _| ())?;
+        let parameters = self.parameters.iter();
+        let parameters = Vec::from_iter(parameters.map(|(name, value)| (&**name, &**value)));
+        let args = ModelArgs::from_parameters(&self.name, &parameters)?;
         let request = CheckRequest {
-            values,
-            ..self.request.clone()
+            gate: self.gate.clone(),
+            strict: self.strict,
+            limits: self.limits.clone(),
+            ..args.request(|_, _| ())?
         };
 
-        let results = check.run(&request, &mut |_| ())?;
+        let results = request.run(&mut |_| ())?;
         let checks = results.checks(|trace| counterexample_text(trace, Detail::Story));
         Ok(ModelResults {
             outcome: Outcome::of(&checks),

@@ -1,7 +1,7 @@
 //! The pipeline that all checks share.
 //!
-//! A *check* is one subcommand of `isrlab check`. [`ModelFamily::run`] builds the models that a [`CheckRequest`]
-//! describes, searches each, compares the results with the tables in `models/expected`, and returns [`ModelCheckResults`].
+//! A *check* is one subcommand of `isrlab check`. [`CheckRequest::run`] builds the models that its options
+//! describe, searches each, compares the results with the tables in `models/expected`, and returns [`ModelCheckResults`].
 //!
 //! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
 //! the check, and a *probe* only answers a question. The user changes that with the *gate*: `--require` and `--allow`.
@@ -30,42 +30,30 @@ pub use search::SearchProgress;
 pub(crate) use search::SearchRunner;
 pub(crate) use search_results::SearchResults;
 
+use crate::cluster::{self, RepeatCommand};
 use crate::error::CheckError;
-use crate::parameter::{ModelParameter, ParameterValues};
+use crate::options::ModelOptions;
 use crate::replay::{ReplayError, ScenarioWriter};
+use crate::{isr, mirror_lag, replication, share_lag, timestamps};
 
-/// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
+/// A family of models with common options: one variant of [`ModelOptions`].
 #[derive(Debug)]
 pub struct ModelFamily {
     /// The subcommand of `isrlab check`.
     pub name: &'static str,
     /// Whether its counterexamples can become scenarios for the simulator.
     pub has_scenarios: bool,
-    /// A second name: that of the scenario which replays the same ticket, such as `kafka-4485`.
-    pub alias: Option<&'static str>,
-    /// The help text.
+    /// The question that the check answers. It may end with a ticket in parentheses.
     pub about: &'static str,
-    /// The options of the subcommand. The first one selects the profiles.
-    pub parameters: &'static [ModelParameter],
     /// Sets [`ModelCheckResults::summary`]. It may also reword the other texts.
     pub(crate) summarize: fn(&mut ModelCheckResults),
-    pub(crate) models: Models,
 }
 
-/// The source of a check's models.
-#[derive(Debug)]
-pub(crate) enum Models {
-    /// Builds the models, in the order of the results.
-    Listed(fn(&ParameterValues) -> Result<Vec<StateSpace>, CheckError>),
-    /// Runs its own searches with stateright, and analyses the models before or after them.
-    Derived(fn(&mut SearchRunner<'_>, &mut SearchResults) -> Result<(), CheckError>),
-}
-
-/// The input of [`ModelFamily::run`].
-#[derive(Clone, Debug, Default)]
+/// One check: the models to search, the limits of the searches, and how to judge their results.
+#[derive(Clone, Debug)]
 pub struct CheckRequest {
-    /// The values of [`ModelFamily::parameters`].
-    pub values: ParameterValues,
+    /// The models to search.
+    pub options: ModelOptions,
     /// The number of threads for all searches together; `None` uses all cores. A search that ends does not depend on it.
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
@@ -81,9 +69,25 @@ pub struct CheckRequest {
     /// Whether to skip the remaining searches once one has a wanted counterexample. The results then cover only
     /// the searches so far, and have no summary.
     pub stops_at_counterexample: bool,
+    /// Writes the command that ends each counterexample of the cluster model; `None` leaves it out.
+    pub repeat_command: Option<RepeatCommand>,
 }
 
 impl CheckRequest {
+    /// Returns a request without limits, which judges all guarantees.
+    pub fn new(options: ModelOptions) -> Self {
+        Self {
+            options,
+            threads: None,
+            limits: Limits::default(),
+            properties: Vec::new(),
+            gate: Gate::default(),
+            strict: false,
+            stops_at_counterexample: false,
+            repeat_command: None,
+        }
+    }
+
     /// Returns how much the check demands.
     pub fn strictness(&self) -> Strictness {
         Strictness::of(self.strict, &self.gate, self.is_about_own_work())
@@ -91,7 +95,8 @@ impl CheckRequest {
 
     /// Whether the user has given a rule, a formula or an invariant.
     fn is_about_own_work(&self) -> bool {
-        self.values.is_given("rule") || self.values.is_given("invariants")
+        let definitions = self.options.definitions();
+        definitions.is_some_and(|definitions| definitions.has_own_work)
     }
 
     /// Returns the policy that judges the results of the searches.
@@ -128,7 +133,7 @@ impl CheckRequest {
     }
 
     /// Checks the request's names against the properties of `spaces`, and those that `table` has for this `check`.
-    pub(crate) fn validate_for(
+    fn validate_for(
         &self,
         check: &str,
         spaces: &[StateSpace],
@@ -161,7 +166,7 @@ impl CheckRequest {
             comparison,
             SnapshotComparison::AsExpected | SnapshotComparison::Unfinished
         );
-        self.values.is_survey() && is_as_stored && !self.names(property)
+        self.options.is_survey() && is_as_stored && !self.names(property)
     }
 
     /// Whether the user asks for a counterexample to this property: by its name, or else because it is a guarantee.
@@ -192,44 +197,65 @@ impl CheckRequest {
             kind
         }
     }
-}
 
-impl ModelFamily {
     /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
     ///
     /// # Errors
     /// If the request is invalid, or two searches disagree.
     pub fn run(
         &self,
-        request: &CheckRequest,
         on_progress: &mut dyn FnMut(SearchProgress),
     ) -> Result<ModelCheckResults, CheckError> {
-        let values = &request.values;
-        let search = &mut SearchRunner::new(request, on_progress);
+        let family = self.options.family();
+        let search = &mut SearchRunner::new(self, on_progress);
         let mut searched = SearchResults {
-            check: self.name,
+            check: family.name,
             ..SearchResults::default()
         };
-        match self.models {
-            Models::Derived(derive_and_search) => derive_and_search(search, &mut searched)?,
-            Models::Listed(models) => {
-                let spaces = models(values).map_err(|error| values.restore_argument(error))?;
-                let table = table();
-                request.validate_for(self.name, &spaces, &table)?;
-                searched.add(&spaces, search.run(&spaces, &table), request);
-                searched.sentences = summary::sentences(&searched, request);
+
+        let results = &mut searched;
+        match &self.options {
+            ModelOptions::Isr(options) => isr::search_all(options, search, results),
+            ModelOptions::Cluster(options) => {
+                let spaces = cluster::models(options, self.repeat_command)?;
+                search_spaces(&spaces, search, results)
             }
-        }
+            ModelOptions::Replication(options) => {
+                search_spaces(&replication::models(options)?, search, results)
+            }
+            ModelOptions::Timestamps(options) => {
+                search_spaces(&timestamps::models(options)?, search, results)
+            }
+            ModelOptions::MirrorLag(options) => mirror_lag::search_all(options, search, results),
+            ModelOptions::ShareLag(options) => share_lag::search_all(options, search, results),
+        }?;
         search.finish(&searched.reports);
 
-        let mut results = searched.finish(self.question(request), request);
-        if !request.stops_at_counterexample {
-            self.write_summary(request, &mut results);
+        let mut results = searched.finish(family.question(self), self);
+        if !self.stops_at_counterexample {
+            family.write_summary(self, &mut results);
         }
         Ok(results)
     }
+}
 
-    /// Returns the help text. The ticket at its end is left out if the check is about the user's own work.
+/// Searches the models, and adds their cells and sentences to `results`. Fails if the request names an unknown property.
+pub(crate) fn search_spaces(
+    spaces: &[StateSpace],
+    search: &mut SearchRunner<'_>,
+    results: &mut SearchResults,
+) -> Result<(), CheckError> {
+    let request = search.request;
+    let table = table();
+    request.validate_for(results.check, spaces, &table)?;
+
+    results.add(spaces, search.run(spaces, &table), request);
+    results.sentences = summary::sentences(results, request);
+    Ok(())
+}
+
+impl ModelFamily {
+    /// Returns the question. The ticket at its end is left out if the check is about the user's own work.
     fn question(&self, request: &CheckRequest) -> &'static str {
         match self.about.split_once(" (") {
             Some((question, _ticket)) if request.is_about_own_work() => question,
@@ -261,7 +287,7 @@ pub(crate) struct StateSpace {
     pub(crate) subject: String,
     /// The definition of the profile.
     pub(crate) about: Option<String>,
-    /// The value of the parameter `condition` that selects it.
+    /// The name of the condition.
     pub(crate) condition: Option<String>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
     pub(crate) when: String,
@@ -291,16 +317,14 @@ impl StateSpace {
     pub(crate) fn matrix<P: Copy, C: Copy>(
         conditions: &[FaultCondition<C>],
         profiles: &[P],
-        build: impl Fn(P, C) -> Result<Self, CheckError>,
-    ) -> Result<Vec<Self>, CheckError> {
+        build: impl Fn(P, C) -> Self,
+    ) -> Vec<Self> {
         let pairs = conditions.iter().cartesian_product(profiles);
         pairs
-            .map(|(condition, &profile)| {
-                Ok(Self {
-                    condition: Some(condition.name.to_owned()),
-                    when: condition.when.to_owned(),
-                    ..build(profile, condition.faults)?
-                })
+            .map(|(condition, &profile)| Self {
+                condition: Some(condition.name.to_owned()),
+                when: condition.when.to_owned(),
+                ..build(profile, condition.faults)
             })
             .collect()
     }

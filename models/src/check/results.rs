@@ -25,7 +25,7 @@
 //!
 //! # Life cycle
 //!
-//! [`ModelFamily::run`](super::ModelFamily::run) builds the results in three steps:
+//! [`CheckRequest::run`] builds the results in three steps:
 //!
 //! 1. The check searches its models, and collects their reports, cells and sentences in `SearchResults`.
 //! 2. `SearchResults::finish` judges those by the user's request, and returns [`ModelCheckResults`].
@@ -72,7 +72,7 @@ impl ProfileNoun {
     }
 }
 
-/// The output of [`ModelFamily::run`](super::ModelFamily::run). It contains nothing that depends on the clock.
+/// The output of [`CheckRequest::run`]. It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
 pub struct ModelCheckResults {
     /// The name of the check.

@@ -111,7 +111,8 @@ impl<'a> SearchRunner<'a> {
         };
 
         // The searches for the user's formulas matter most, but do not come first. So with formulas, none is skipped.
-        let has_formulas = !request.values.definitions.formulas.is_empty();
+        let definitions = request.options.definitions();
+        let has_formulas = definitions.is_some_and(|definitions| !definitions.formulas.is_empty());
         if !request.stops_at_counterexample || has_formulas {
             return self.in_parallel(spaces, search, |report| Some(report));
         }

@@ -1,6 +1,6 @@
 //! The options of one search: the version of Kafka, the size of the cluster, and how often each fault may happen.
 //!
-//! [`Bounds`] reads and validates the options, and writes them again as a title or a command.
+//! [`Bounds`] reads and validates the options, and writes them again as a title or as options.
 //! A *switch* is a known bug that `--defect` adds to the profile, or that `--fixed` removes.
 //!
 //! The [`FaultBudget`] limits each kind of fault, and all faults together. `--faults 2` allows any two faults, so the
@@ -10,10 +10,12 @@ use std::fmt;
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::{Defect, Fix};
-use itertools::Itertools;
+use itertools::{Itertools, izip};
 
+use super::options::ClusterOptions;
 use crate::error::CheckError;
-use crate::parameter::{ParameterValues, in_range};
+use crate::options::chosen;
+use crate::range::narrow;
 use crate::text::counted;
 
 /// The largest cluster that `--brokers` accepts.
@@ -26,19 +28,26 @@ const COUNT_MAX: u32 = 9;
 /// The kind of the messages in one direction of a connection. Offset queries count as fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
-pub(crate) enum LaneKind {
+pub enum LaneKind {
+    /// A leader's proposal of an ISR.
     AlterPartition,
+    /// The controller's answer to a proposal.
     AlterPartitionResponse,
+    /// A broker's request for metadata.
     MetadataFetch,
+    /// Metadata from the controller.
     Metadata,
+    /// A follower's request to its leader.
     Fetch,
+    /// The leader's answer to a follower.
     FetchResponse,
+    /// A broker's heartbeat.
     Heartbeat,
 }
 
 impl LaneKind {
     /// The kinds that the search can delay: all but heartbeats.
-    pub(crate) const DELAYABLE: [Self; 6] = [
+    pub const DELAYABLE: [Self; 6] = [
         Self::AlterPartition,
         Self::AlterPartitionResponse,
         Self::MetadataFetch,
@@ -48,7 +57,7 @@ impl LaneKind {
     ];
 
     /// Returns the name in `--late` and `--steps`, such as `fetch-response`.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         self.into()
     }
 }
@@ -70,7 +79,7 @@ pub(crate) enum BoundedFault {
 /// The faults from this index on happen only if their own option asks for them.
 const FIRST_OPT_IN: usize = BoundedFault::DiskLoss as usize;
 
-/// The option and the noun of each [`BoundedFault`].
+/// The name in errors and the noun of each [`BoundedFault`].
 const FAULTS: [(&str, &str); 9] = [
     ("fencings", "fencing"),
     ("crashes", "crash"),
@@ -82,13 +91,6 @@ const FAULTS: [(&str, &str); 9] = [
     ("disk-losses", "disk loss"),
     ("proposal-timeouts", "proposal timeout"),
 ];
-
-/// The limit on one kind of fault, with that kind's row of [`FAULTS`].
-struct FaultLimit {
-    option: &'static str,
-    noun: &'static str,
-    count: u8,
-}
 
 /// The faults and delays that may still happen in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -109,14 +111,16 @@ impl FaultBudget {
     };
 
     /// Reads the limits from the options. Fails if a number is out of range.
-    fn new(values: &ParameterValues) -> Result<Self, CheckError> {
-        let count = |name| {
-            let value = values.optional::<u8>(name);
-            in_range(name, value.unwrap_or(0), 0..=COUNT_MAX).map(|()| value)
+    fn new(options: &ClusterOptions) -> Result<Self, CheckError> {
+        let count = |name, value: Option<u32>| {
+            value
+                .map(|value| narrow::<u8>(name, value, 0..=COUNT_MAX))
+                .transpose()
         };
 
-        let names_a_kind = FAULTS.iter().any(|(name, _)| values.is_given(name));
-        let mut total = count("faults")?;
+        let given = options.fault_limits();
+        let names_a_kind = given.iter().any(Option::is_some);
+        let mut total = count("faults", options.faults)?;
         if total.is_none() && !names_a_kind {
             total = Some(DEFAULT_FAULTS);
         }
@@ -124,19 +128,21 @@ impl FaultBudget {
         // The total is both the default and the upper limit of each kind.
         let mut by_kind = [total.unwrap_or(0); FAULTS.len()];
         by_kind[FIRST_OPT_IN..].fill(0);
-        for (limit, (name, _)) in by_kind.iter_mut().zip(FAULTS) {
-            let requested = count(name)?.unwrap_or(*limit);
+        for (limit, (name, _), given) in izip!(&mut by_kind, FAULTS, given) {
+            let requested = count(name, given)?.unwrap_or(*limit);
             *limit = requested.min(total.unwrap_or(u8::MAX));
         }
 
-        // The later option wins, so `--delays` can override the `--every-order` of a built-in search.
-        let delays = count("delays")?;
-        let is_every_order =
-            values.is_given("every-order") && !values.is_given_after("delays", "every-order");
+        let delays = options.delays.unwrap_or(ClusterOptions::DEFAULT_DELAYS);
+        let delays = narrow("delays", delays, 0..=COUNT_MAX)?;
         Ok(FaultBudget {
             by_kind,
             faults: total.unwrap_or(by_kind.iter().sum()),
-            delays: if is_every_order { None } else { delays },
+            delays: if options.every_order {
+                None
+            } else {
+                Some(delays)
+            },
         })
     }
 
@@ -168,22 +174,13 @@ impl FaultBudget {
         self.faults < self.by_kind.iter().sum::<u8>()
     }
 
-    /// Returns the limits that a title or command must state, because they differ from their defaults.
-    fn own_limits(&self) -> Vec<FaultLimit> {
-        let mut limits = Vec::new();
-        for (index, (option, noun)) in FAULTS.into_iter().enumerate() {
+    /// Returns the limit on each kind of fault; `None` if it has its default, so that a title or command can omit it.
+    fn own_limits(&self) -> [Option<u8>; FAULTS.len()] {
+        std::array::from_fn(|index| {
             let shares_total = self.is_shared() && index < FIRST_OPT_IN;
             let default = if shares_total { self.faults } else { 0 };
-            let count = self.by_kind[index];
-            if count != default {
-                limits.push(FaultLimit {
-                    option,
-                    noun,
-                    count,
-                });
-            }
-        }
-        limits
+            Some(self.by_kind[index]).filter(|&count| count != default)
+        })
     }
 }
 
@@ -212,29 +209,30 @@ pub(crate) struct Bounds {
 
 impl Bounds {
     /// Reads the options. Fails if a number is out of range, or if the profile or the model cannot have a defect.
-    pub(crate) fn new(profile: Profile, values: &ParameterValues) -> Result<Self, CheckError> {
-        let defects = added_defects(values);
-        let names = values.names("fixed");
-        let is_named = |fix: &Fix| *fix != Fix::None && names.contains(&fix.name());
+    pub(crate) fn new(profile: Profile, options: &ClusterOptions) -> Result<Self, CheckError> {
+        // Titles list the switches in a fixed order, whatever the order of the options.
+        let is_added = |defect: &Defect| options.defects.contains(defect);
+        let defects: Vec<_> = Defect::ALL.into_iter().filter(is_added).collect();
+        let is_named = |fix: &Fix| *fix != Fix::None && options.fixed.contains(fix);
         let fixed: Vec<_> = Fix::values().filter(is_named).collect();
         let removed = Fix::defects(&fixed, &defects);
         validate_switches(&profile, &defects, &removed)?;
 
-        let brokers: u8 = values.number("brokers");
-        let records: u8 = values.number("records");
-        let min_isr: u8 = values.number("min-isr");
-        let replicas = values.optional("replicas").unwrap_or(brokers);
-        in_range("brokers", brokers, 2..=BROKERS_MAX as u32)?;
-        in_range("replicas", replicas, 1..=brokers.into())?;
-        in_range("min-isr", min_isr, 1..=brokers.into())?;
-        in_range("records", records, 0..=COUNT_MAX)?;
+        let brokers = options.brokers.unwrap_or(ClusterOptions::DEFAULT_BROKERS);
+        let brokers: u8 = narrow("brokers", brokers, 2..=BROKERS_MAX as u32)?;
+        let replicas = options.replicas.unwrap_or(brokers.into());
+        let replicas = narrow("replicas", replicas, 1..=brokers.into())?;
+        let min_isr = options.min_isr.unwrap_or(ClusterOptions::DEFAULT_MIN_ISR);
+        let min_isr = narrow("min-isr", min_isr, 1..=brokers.into())?;
+        let records = options.records.unwrap_or(ClusterOptions::DEFAULT_RECORDS);
+        let records = narrow("records", records, 0..=COUNT_MAX)?;
 
         let switched = profile.with_defects(&defects, &removed);
         let is_redundant = |&defect: &Defect| {
             profile.defects.contains(defect) == switched.defects.contains(defect)
         };
 
-        let budget = FaultBudget::new(values)?;
+        let budget = FaultBudget::new(options)?;
         if budget.allows(BoundedFault::ProposalTimeout) && budget.forbids_delays() {
             return Err(CheckError::Invalid(
                 "--proposal-timeouts: only a late request or response can time out; add --delays \
@@ -246,7 +244,7 @@ impl Bounds {
         let late = if budget.forbids_delays() {
             LaneKind::DELAYABLE.to_vec()
         } else {
-            values.chosen("late", &LaneKind::DELAYABLE, LaneKind::name)
+            chosen(&LaneKind::DELAYABLE, &options.late)
         };
 
         let switches = defects.iter().chain(&removed).copied();
@@ -313,56 +311,50 @@ impl Bounds {
         }
     }
 
-    /// Returns the command that searches this model.
-    pub(crate) fn command(&self) -> String {
-        let mut words = vec![format!(
-            "isrlab check cluster --profile {}",
-            self.profile.name()
-        )];
-        for defect in &self.defects {
-            words.push(format!("--defect {defect}"));
-        }
-        for fix in &self.fixed {
-            words.push(format!("--fixed {}", fix.name()));
-        }
-
-        words.push(format!("--brokers {}", self.brokers));
-        if self.replicas != self.brokers {
-            words.push(format!("--replicas {}", self.replicas));
-        }
-        words.push(format!("--records {}", self.records));
-        words.push(format!("--min-isr {}", self.min_isr));
-
+    /// Returns the options that select this model.
+    pub(crate) fn options(&self) -> ClusterOptions {
         let budget = &self.budget;
-        if let Some(delays) = budget.delays {
-            words.push(format!("--delays {delays}"));
-        }
-        if budget.is_shared() {
-            words.push(format!("--faults {}", budget.faults));
-        }
-        for limit in budget.own_limits() {
-            words.push(format!("--{} {}", limit.option, limit.count));
-        }
+        let [
+            fencings,
+            crashes,
+            shutdowns,
+            lag_timeouts,
+            elections,
+            reassignments,
+            min_isr_changes,
+            disk_losses,
+            proposal_timeouts,
+        ] = budget.own_limits().map(|limit| limit.map(u32::from));
+        let late = if self.late == LaneKind::DELAYABLE {
+            Vec::new()
+        } else {
+            self.late.clone()
+        };
 
-        if budget.allows_every_order() {
-            words.push("--every-order".to_owned());
+        ClusterOptions {
+            profiles: vec![self.profile.clone()],
+            defects: self.defects.clone(),
+            fixed: self.fixed.clone(),
+            brokers: Some(self.brokers.into()),
+            replicas: (self.replicas != self.brokers).then_some(self.replicas.into()),
+            min_isr: Some(self.min_isr.into()),
+            records: Some(self.records.into()),
+            delays: budget.delays.map(u32::from),
+            every_order: budget.allows_every_order(),
+            late,
+            faults: budget.is_shared().then_some(budget.faults.into()),
+            fencings,
+            crashes,
+            shutdowns,
+            lag_timeouts,
+            elections,
+            reassignments,
+            min_isr_changes,
+            disk_losses,
+            proposal_timeouts,
+            ..ClusterOptions::default()
         }
-        if self.late != LaneKind::DELAYABLE {
-            for kind in &self.late {
-                words.push(format!("--late {}", kind.name()));
-            }
-        }
-        words.join(" ")
     }
-}
-
-/// Returns the defects that `--defect` names, in the order of [`Defect::ALL`].
-fn added_defects(values: &ParameterValues) -> Vec<Defect> {
-    let names = values.names("defect");
-    Defect::ALL
-        .into_iter()
-        .filter(|defect| names.contains(&defect.name()))
-        .collect()
 }
 
 /// Fails if a search could never show one of the `added` defects.
@@ -437,8 +429,8 @@ impl fmt::Display for Bounds {
                 parts.push(count(0, "disk loss"));
             }
         }
-        for limit in budget.own_limits() {
-            parts.push(count(limit.count, limit.noun));
+        for (limit, (_, noun)) in budget.own_limits().into_iter().zip(FAULTS) {
+            parts.extend(limit.map(|limit| count(limit, noun)));
         }
 
         parts.push(match budget.delays {

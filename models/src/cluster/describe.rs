@@ -17,6 +17,7 @@ use super::effects::HandlerEffect;
 use super::ledger::LedgerRecord;
 use super::model::{Action, ClusterModel};
 use super::nodes::REPLICA;
+use super::options::ClusterOptions;
 use super::step::{ClusterStep, follower_of, number};
 use super::story::{self, broker};
 use super::world::{Guarantee, Moment, State, ViolationTest, bit_of_node_check};
@@ -188,14 +189,14 @@ impl Describe for ClusterModel {
             _ => self.violation_sentences(property, &before.state, action),
         };
 
-        let steps = path
-            .iter()
-            .filter_map(|step| step.action.as_ref())
-            .join(",");
-        sentences.push(format!(
-            "{COMMAND_MARK}{} --steps {steps}",
-            self.bounds.command()
-        ));
+        if let Some(command) = self.repeat_command {
+            let actions = path.iter().filter_map(|step| step.action.as_ref());
+            let options = ClusterOptions {
+                steps: actions.map(Action::to_string).collect(),
+                ..self.bounds.options()
+            };
+            sentences.push(format!("{COMMAND_MARK}{}", command(&options)));
+        }
         sentences
     }
 }

@@ -6,7 +6,7 @@
 //! A *step* is a record, a fault, a timer or a late message. The messages that it causes arrive
 //! within the same step, except for those that the search *delays*. Those arrive in any later step.
 //!
-//! This file declares the options of `isrlab check cluster`, builds its models, and writes its summary.
+//! This file builds the models that [`ClusterOptions`] select, and writes the summary.
 //! Without options, the command runs the *survey*: the built-in searches for known bugs in `survey.rs`.
 //! To follow a search, read `model.rs` (which steps are possible), then `world.rs` (what one step does).
 
@@ -17,6 +17,7 @@ mod effects;
 mod ledger;
 mod model;
 mod nodes;
+mod options;
 mod properties;
 mod scenario;
 mod shared;
@@ -32,17 +33,15 @@ use std::sync::Arc;
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_protocol::Profile;
-use isrlab_protocol::profile::{Defect, Fix};
 use itertools::Itertools;
 
-use crate::check::{
-    Glossary, ModelCheckResults, ModelFamily, Models, ProfileNoun, StateSpace, summary,
-};
+use crate::check::{Glossary, ModelCheckResults, ModelFamily, ProfileNoun, StateSpace, summary};
 use crate::error::CheckError;
-use crate::parameter::{ModelParameter, ParameterValues};
-use bounds::{Bounds, LaneKind};
+use bounds::Bounds;
+pub use bounds::LaneKind;
 use model::ClusterModel;
-use survey::{SEARCHES, SurveySearch};
+pub use options::{ClusterOptions, RepeatCommand};
+pub use survey::SurveySearch;
 
 const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, \
     request timeouts (but see --proposal-timeouts), \
@@ -59,154 +58,83 @@ const STOPPED_AT_BUG: &str = "A search stops once it has shown its known bug, so
 const ALLOWED_LOSS: &str =
     "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
-pub(crate) static CHECK: ModelFamily = ModelFamily {
+/// The check of this model.
+pub static CHECK: ModelFamily = ModelFamily {
     name: "cluster",
     has_scenarios: true,
-    alias: None,
     about: "Does a small cluster keep its records through faults and late messages?",
-    parameters: &[
-        ModelParameter::names(
-            "search",
-            || SEARCHES.iter().map(|search| search.name).collect(),
-            "Take the profile and limits of this default search, such as cleared-elr; repeatable. Other options change them. An unknown name lists all",
-        ),
-        ModelParameter::flag(
-            "all",
-            "Add the large searches, and do not stop any at its known bug",
-        )
-        .keeps_survey(),
-        ModelParameter::names(
-            "profile",
-            || Profile::all().map(|profile| profile.base_name()).collect(),
-            "Check this profile or release, such as kafka-3.9.1 (see `isrlab list --profiles`); repeatable [default: the latest]",
-        )
-        .covering(|profile| Some(profile.base_name())),
-        ModelParameter::names(
-            "defect",
-            || Defect::NAMES.to_vec(),
-            "Add this known bug (see `isrlab list --profiles`); repeatable",
-        ),
-        ModelParameter::names(
-            "fixed",
-            || Fix::values().map(Fix::name).collect(),
-            "Remove this known bug; repeatable. `all` applies all our proposed fixes",
-        ),
-        ModelParameter::number("brokers", 2, "Number of brokers (2 to 4)"),
-        ModelParameter::optional("replicas", "Replicas at the start [default: all brokers]"),
-        ModelParameter::number("min-isr", 2, "min.insync.replicas at the start"),
-        ModelParameter::number(
-            "records",
-            1,
-            "Records that are written with acks=all (0 to 9)",
-        ),
-        ModelParameter::number(
-            "delays",
-            0,
-            "Messages that may be late, for any time (0 to 9)",
-        ),
-        ModelParameter::flag(
-            "every-order",
-            "Every message may be late; overrides --delays",
-        ),
-        ModelParameter::names(
-            "late",
-            || LaneKind::DELAYABLE.map(LaneKind::name).to_vec(),
-            "Delay only this kind of message; repeatable",
-        ),
-        ModelParameter::optional(
-            "faults",
-            "Faults in all (0 to 9), and the default of each kind below except disk losses and \
-             proposal timeouts [default: 2, unless a kind is given]",
-        ),
-        ModelParameter::optional("fencings", "Sessions that expire while their broker runs"),
-        ModelParameter::optional("crashes", "Crashes that keep the log"),
-        ModelParameter::optional("disk-losses", "Crashes that lose the log"),
-        ModelParameter::optional("shutdowns", "Controlled shutdowns"),
-        ModelParameter::optional(
-            "lag-timeouts",
-            "Times that replica.lag.time.max.ms runs out for a follower",
-        ),
-        ModelParameter::optional(
-            "proposal-timeouts",
-            "AlterPartition requests that time out and are sent again; needs delays",
-        ),
-        ModelParameter::optional("elections", "Times that an operator moves the leadership"),
-        ModelParameter::optional("reassignments", "Reassignments that start or are cancelled"),
-        ModelParameter::optional("min-isr-changes", "Changes of min.insync.replicas"),
-        ModelParameter::names(
-            "steps",
-            Vec::new,
-            "Take only these steps, as printed below a counterexample",
-        )
-        .any_text("LIST"),
-    ],
-    models: Models::Listed(models),
     summarize,
 };
 
 /// Returns a model for each selected built-in search, or else for each selected profile.
-fn models(values: &ParameterValues) -> Result<Vec<StateSpace>, CheckError> {
-    if values.is_given("search") && values.names("profile").len() > 1 {
+pub(crate) fn models(
+    options: &ClusterOptions,
+    repeat_command: Option<RepeatCommand>,
+) -> Result<Vec<StateSpace>, CheckError> {
+    let names_searches = !options.searches.is_empty();
+    if names_searches && options.profiles.len() > 1 {
         let what = "one --search under several profiles; give one --profile".to_owned();
         return Err(CheckError::Unrepresentable(what));
     }
 
-    if values.is_survey() || values.is_given("search") {
-        let searches = values.chosen_or(
-            "search",
-            SEARCHES,
-            |search| search.name,
-            |search| !search.is_large(),
-        );
-        let space = |search: SurveySearch| {
-            let merged = search.values(values);
-            state_space(search.name, profiles(&merged).last(), &merged, values)
+    if options.is_survey() || names_searches {
+        let is_selected = |search: &&'static SurveySearch| {
+            if names_searches {
+                options.searches.contains(search)
+            } else {
+                options.all || !search.is_large()
+            }
         };
-        return searches.into_iter().map(space).collect();
+        let space = |search: &SurveySearch| {
+            let merged = options.over(&search.options);
+            let profile = merged.profiles.first().unwrap_or(Profile::LATEST);
+            state_space(&search.name, profile, &merged, options, repeat_command)
+        };
+        return SurveySearch::all().filter(is_selected).map(space).collect();
     }
 
     // Without a built-in search, the profile names the model, and all options are the user's.
-    let mut profiles = profiles(values)
-        .unique_by(|profile| profile.base_name())
-        .collect_vec();
+    let named = options.profiles.iter();
+    let mut profiles = named.unique_by(|profile| profile.base_name()).collect_vec();
     if profiles.is_empty() {
-        profiles.push(Profile::LATEST.clone());
+        profiles.push(Profile::LATEST);
     }
     profiles
         .into_iter()
-        .map(|profile| state_space(profile.base_name(), Some(profile), values, values))
+        .map(|profile| {
+            state_space(
+                profile.base_name(),
+                profile,
+                options,
+                options,
+                repeat_command,
+            )
+        })
         .collect()
 }
 
-/// Returns the profiles that `--profile` names, in the order of the arguments.
-fn profiles(values: &ParameterValues) -> impl Iterator<Item = Profile> {
-    values
-        .names("profile")
-        .into_iter()
-        .filter_map(|name| name.parse().ok())
-}
-
-/// Builds one model. `values` has the options of the built-in search, and then the user's.
-/// `given` has only the user's.
+/// Builds one model. `options` are the user's, laid over those of the built-in search. `given` has only the user's.
 fn state_space(
     search: &str,
-    profile: Option<Profile>,
-    values: &ParameterValues,
-    given: &ParameterValues,
+    profile: &Profile,
+    options: &ClusterOptions,
+    given: &ClusterOptions,
+    repeat_command: Option<RepeatCommand>,
 ) -> Result<StateSpace, CheckError> {
-    let profile = profile.unwrap_or_else(|| Profile::LATEST.clone());
-    let mut model = ClusterModel::new(Bounds::new(profile, values)?);
+    let mut model = ClusterModel {
+        repeat_command,
+        ..ClusterModel::new(Bounds::new(profile.clone(), options)?)
+    };
     let bounds = &model.bounds;
-    if given.is_given("late") && bounds.budget.forbids_delays() {
+    if !given.late.is_empty() && bounds.budget.forbids_delays() {
         return Err(CheckError::Invalid(
             "--late has no effect without delays; add --delays N or --every-order".into(),
         ));
     }
 
     // The name of a built-in search implies its version, unless the user has changed that.
-    let changes_version = ["profile", "defect", "fixed"]
-        .iter()
-        .any(|option| given.is_given(option));
+    let changes_version =
+        !(given.profiles.is_empty() && given.defects.is_empty() && given.fixed.is_empty());
     let mut subject = if search == bounds.profile.name() {
         bounds.version()
     } else if changes_version {
@@ -214,20 +142,15 @@ fn state_space(
     } else {
         search.to_owned()
     };
-    if values.is_given("steps") {
+    if !options.steps.is_empty() {
         subject += " (only the given steps)";
-        model = model.following(
-            values
-                .names("steps")
-                .iter()
-                .flat_map(|list| list.split(',')),
-        )?;
+        model = model.following(options.steps.iter().map(String::as_str))?;
     }
 
     let replayed = model.clone();
     Ok(StateSpace {
         subject,
-        stops_at_documented: given.is_survey() && !given.is_given("all"),
+        stops_at_documented: given.is_survey() && !given.all,
         replay: Arc::new(move |trace| replayed.scenario(trace)),
         ..StateSpace::new(search, model)
     })

@@ -22,6 +22,7 @@ use super::bounds::{BoundedFault, Bounds, FaultBudget};
 use super::choices::Choices;
 use super::ledger::Ledger;
 use super::nodes::{Handlers, REPLICA, message};
+use super::options::RepeatCommand;
 use super::properties;
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{ClusterStep, Lane, RequestChannel, brokers_of};
@@ -70,6 +71,8 @@ pub(crate) struct ClusterModel {
     pub momentary_bits: u32,
     /// The only run of the model, if the user has given one.
     pub script: Option<Vec<Action>>,
+    /// Writes the command below a counterexample.
+    pub repeat_command: Option<RepeatCommand>,
 }
 
 impl ClusterModel {
@@ -87,6 +90,7 @@ impl ClusterModel {
             handlers: Handlers::new(&bounds),
             guarantees,
             script: None,
+            repeat_command: None,
             bounds,
         }
     }

@@ -199,7 +199,7 @@ impl Handlers {
                 brokers: bounds.brokers.into(),
                 partitions: vec![partition],
             },
-            key: fingerprint(bounds.command()),
+            key: fingerprint(format!("{bounds:?}")),
             normalises: true,
         }
     }

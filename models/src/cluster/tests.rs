@@ -5,6 +5,7 @@
 
 use isrlab_checker::Describe;
 use isrlab_protocol::node::{Body, Message};
+use isrlab_protocol::profile::{Defect, Fix};
 use isrlab_protocol::properties::Property;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -24,14 +25,8 @@ struct Observation {
     action: Action,
 }
 
-fn model(profile: Profile, options: &'static str) -> ClusterModel {
-    ClusterModel::new(
-        Bounds::new(
-            profile,
-            &ParameterValues::new(CHECK.parameters).after(options),
-        )
-        .unwrap(),
-    )
+fn model(profile: Profile, options: &ClusterOptions) -> ClusterModel {
+    ClusterModel::new(Bounds::new(profile, options).unwrap())
 }
 
 /// Returns the actions, grouped by step.
@@ -107,8 +102,16 @@ proptest! {
         profile in prop_oneof![Just(Profile::LATEST.clone()), select(Profile::all().collect_vec())],
         walk in prop::collection::vec(any::<(Index, Index, u8)>(), 80),
     ) {
-        let options = "--brokers 3 --records 3 --faults 7 --disk-losses 1 --proposal-timeouts 2 --every-order";
-        let normal = model(profile, options);
+        let options = ClusterOptions {
+            brokers: Some(3),
+            records: Some(3),
+            faults: Some(7),
+            disk_losses: Some(1),
+            proposal_timeouts: Some(2),
+            every_order: true,
+            ..Default::default()
+        };
+        let normal = model(profile, &options);
         let mut plain = normal.clone();
         plain.handlers.normalises = false;
 
@@ -143,7 +146,12 @@ fn an_idle_fetch_after_a_lag_timeout_counts_with_and_without_normalisation() {
     let [(normal, normal_caught_up), (plain, plain_caught_up)] = [true, false].map(|normalises| {
         let mut model = model(
             Profile::LATEST.clone(),
-            "--brokers 3 --lag-timeouts 1 --every-order",
+            &ClusterOptions {
+                brokers: Some(3),
+                lag_timeouts: Some(1),
+                every_order: true,
+                ..Default::default()
+            },
         );
         model.handlers.normalises = normalises;
         let model = model.following(steps.split(' ')).unwrap();
@@ -163,7 +171,14 @@ fn an_idle_fetch_after_a_lag_timeout_counts_with_and_without_normalisation() {
 fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
     let mut model = model(
         Profile::LATEST.clone(),
-        "--defect no-high-watermark-check --min-isr 1 --lag-timeouts 1 --records 2 --delays 2",
+        &ClusterOptions {
+            defects: vec![Defect::NoHighWatermarkCheck],
+            min_isr: Some(1),
+            lag_timeouts: Some(1),
+            records: Some(2),
+            delays: Some(2),
+            ..Default::default()
+        },
     );
     let verdicts = |model: &ClusterModel| {
         let report = isrlab_checker::check(model, &Default::default(), &mut |_| ());
@@ -185,23 +200,38 @@ fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
 #[test]
 fn a_defect_that_cannot_be_searched_is_refused() {
     for options in [
-        "--defect KAFKA-13173",
-        "--defect cleared-elr --fixed cleared-elr",
+        &ClusterOptions {
+            defects: vec![Defect::Kafka13173],
+            ..Default::default()
+        },
+        &ClusterOptions {
+            defects: vec![Defect::ClearedElr],
+            fixed: vec![Fix::Of(Defect::ClearedElr)],
+            ..Default::default()
+        },
     ] {
-        assert!(
-            Bounds::new(
-                Profile::LATEST.clone(),
-                &ParameterValues::new(CHECK.parameters).after(options)
-            )
-            .is_err()
-        );
+        assert!(Bounds::new(Profile::LATEST.clone(), options).is_err());
     }
 }
 
 #[test]
 fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
-    let with_quorum = model(Profile::LATEST.clone(), "--fencings 1").guarantees;
-    let bounds = model("kafka-3.5".parse().unwrap(), "--fencings 1").bounds;
+    let with_quorum = model(
+        Profile::LATEST.clone(),
+        &ClusterOptions {
+            fencings: Some(1),
+            ..Default::default()
+        },
+    )
+    .guarantees;
+    let bounds = model(
+        "kafka-3.5".parse().unwrap(),
+        &ClusterOptions {
+            fencings: Some(1),
+            ..Default::default()
+        },
+    )
+    .bounds;
     let model = ClusterModel::checking(with_quorum, bounds);
     let report = isrlab_checker::check(&model, &Default::default(), &mut |_| ());
     assert_eq!(
@@ -212,7 +242,13 @@ fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
 
 #[test]
 fn two_leaders_in_one_epoch_are_reported() {
-    let model = model(Profile::LATEST.clone(), "--faults 0");
+    let model = model(
+        Profile::LATEST.clone(),
+        &ClusterOptions {
+            faults: Some(0),
+            ..Default::default()
+        },
+    );
     let mut state = model.initial_state();
     state.nodes.brokers[1] = state.nodes.brokers[0].clone();
     state.check(&model.guarantees, model.momentary_bits);

@@ -7,6 +7,7 @@
 //! `search.rs` searches them, and `summary.rs` words the result.
 
 mod coverage;
+mod options;
 mod rises;
 mod search;
 mod selection;
@@ -17,13 +18,11 @@ use std::sync::Arc;
 use isrlab_checker::Describe;
 use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_protocol::properties::Property;
+pub use options::LagOptions;
 pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
 pub(crate) use search::search_all;
-pub(crate) use selection::{SET, condition_parameter, rule_parameter};
+pub(crate) use selection::condition_names;
 pub(crate) use summary::summarize;
-
-use crate::error::CheckError;
-use crate::parameter::ParameterValues;
 
 /// The name of the condition without faults.
 const NO_FAULT: &str = "no-fault";
@@ -69,9 +68,6 @@ pub(crate) trait LagModel: Describe {
 
     /// Defines a profile in a sentence or two.
     fn about(profile: Self::Profile) -> String;
-
-    /// Returns the bound for the search of a condition, still without its faults. Fails if a number is out of range.
-    fn size(values: &ParameterValues, condition: &str) -> Result<Self::Constants, CheckError>;
 
     /// Returns the model of a profile. `own` replaces the profile's formula.
     fn build(

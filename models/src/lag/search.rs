@@ -4,24 +4,22 @@ use isrlab_checker::Report;
 use itertools::Itertools;
 
 use super::selection::{Case, Selection};
-use super::{LagModel, coverage};
-use crate::check::summary::sentences;
-use crate::check::{SearchResults, SearchRunner, table};
+use super::{LagModel, LagOptions, coverage};
+use crate::check::{SearchResults, SearchRunner, search_spaces};
 use crate::error::CheckError;
 
-/// Searches each formula under each condition. Fails if an argument is invalid.
+/// Searches each formula under each condition. Fails if an option is invalid.
+///
+/// `size` gets the name of a condition, and returns the bound for its search, still without its faults.
 pub(crate) fn search_all<M: LagModel>(
+    options: &LagOptions,
+    size: impl Fn(&str) -> Result<M::Constants, CheckError>,
     search: &mut SearchRunner<'_>,
     results: &mut SearchResults,
 ) -> Result<(), CheckError> {
     let request = search.request;
-    let selection = Selection::<M>::new(&request.values)?;
-    let table = table();
-    let spaces = selection.state_spaces();
-    request.validate_for(results.check, &spaces, &table)?;
-
-    results.add(&spaces, search.run(&spaces, &table), request);
-    results.sentences = sentences(results, request);
+    let selection = Selection::<M>::new(options, size)?;
+    search_spaces(&selection.state_spaces(), search, results)?;
 
     if results.reports.iter().all(Report::is_complete) && !request.stops_at_counterexample {
         add_untested_parts(&selection, search, results);

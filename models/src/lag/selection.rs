@@ -1,4 +1,4 @@
-//! Builds the models that the arguments of a lag check select: one for each formula and condition.
+//! Builds the models that the options of a lag check select: one for each formula and condition.
 //!
 //! A formula is a built-in *profile* (`--profile`) or the user's *own* (`--rule`). A *condition* (`--condition`) names
 //! the faults that may happen in one search, such as `restart+gaps`.
@@ -8,35 +8,16 @@ use std::sync::Arc;
 use isrlab_protocol::formula::OwnFormula;
 use itertools::Itertools;
 
-use super::{LagFault, LagModel, NO_FAULT};
+use super::{LagFault, LagModel, LagOptions, NO_FAULT};
 use crate::check::StateSpace;
 use crate::check::summary::NO_FAULTS;
 use crate::error::CheckError;
-use crate::parameter::{ModelParameter, ParameterValues};
 
 /// The kinds of fault that one search allows, in the order of [`LagModel::FAULTS`].
 type Condition<M> = Vec<&'static LagFault<<M as LagModel>::Constants>>;
 
-/// The declaration of `--set`.
-pub(crate) const SET: ModelParameter = ModelParameter::names(
-    "set",
-    Vec::new,
-    "Change a parameter of your formula, as in rule.NAME=VALUE; repeatable",
-)
-.any_text("KEY=VALUE");
-
-/// Declares `--rule` with this help text.
-pub(crate) const fn rule_parameter(about: &'static str) -> ModelParameter {
-    ModelParameter::names("rule", Vec::new, about).any_text("FILE|EXPRESSION")
-}
-
-/// Declares `--condition` for the faults of a model.
-pub(crate) const fn condition_parameter<M: LagModel>() -> ModelParameter {
-    let about = "Check only with this fault; repeatable. A+B allows both faults in one run";
-    ModelParameter::names("condition", condition_names::<M>, about).any_text("NAME")
-}
-
-fn condition_names<M: LagModel>() -> Vec<&'static str> {
+/// Returns the name of the condition without faults, and then that of each fault.
+pub(crate) fn condition_names<M: LagModel>() -> Vec<&'static str> {
     let faults = M::FAULTS.iter().map(|fault| fault.name);
     [NO_FAULT].into_iter().chain(faults).collect()
 }
@@ -61,12 +42,12 @@ fn parse_condition<M: LagModel>(text: &str) -> Result<Condition<M>, CheckError> 
 }
 
 /// Returns the conditions to search: those of `--condition`, or else the defaults.
-fn conditions<M: LagModel>(values: &ParameterValues) -> Result<Vec<Condition<M>>, CheckError> {
-    let mut names = values.names("condition");
+fn conditions<M: LagModel>(options: &LagOptions) -> Result<Vec<Condition<M>>, CheckError> {
+    let mut names = options.conditions.iter().map(String::as_str).collect_vec();
     if names.is_empty() {
         let faults = M::FAULTS
             .iter()
-            .filter(|fault| fault.is_default || values.is_given("all"));
+            .filter(|fault| fault.is_default || options.all);
         names.push(NO_FAULT);
         names.extend(faults.map(|fault| fault.name));
     } else {
@@ -78,8 +59,8 @@ fn conditions<M: LagModel>(values: &ParameterValues) -> Result<Vec<Condition<M>>
 }
 
 /// Returns the user's formulas: those that `--profile` names, or all if it names none of them.
-fn own_formulas<M: LagModel>(values: &ParameterValues) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
-    let mut formulas = values.definitions.formulas_for(M::READER)?;
+fn own_formulas<M: LagModel>(options: &LagOptions) -> Result<Vec<Arc<OwnFormula>>, CheckError> {
+    let mut formulas = options.definitions.formulas_for(M::READER)?;
     let taken_name = M::PROFILES
         .iter()
         .map(|&profile| M::name_of(profile))
@@ -90,8 +71,7 @@ fn own_formulas<M: LagModel>(values: &ParameterValues) -> Result<Vec<Arc<OwnForm
         )));
     }
 
-    let is_named =
-        |formula: &Arc<OwnFormula>| values.names("profile").contains(&formula.name.as_str());
+    let is_named = |formula: &Arc<OwnFormula>| options.names_profile(&formula.name);
     if formulas.iter().any(is_named) {
         formulas.retain(is_named);
     }
@@ -106,21 +86,24 @@ pub(super) struct Selection<M: LagModel> {
 }
 
 impl<M: LagModel> Selection<M> {
-    /// Reads the arguments. Fails if a bound, a formula or a condition is invalid.
-    pub(super) fn new(values: &ParameterValues) -> Result<Self, CheckError> {
-        let formulas = own_formulas::<M>(values)?;
+    /// Fails if a bound, a formula or a condition is invalid. See [`search_all`](super::search_all) for `size`.
+    pub(super) fn new(
+        options: &LagOptions,
+        size: impl Fn(&str) -> Result<M::Constants, CheckError>,
+    ) -> Result<Self, CheckError> {
+        let formulas = own_formulas::<M>(options)?;
 
         // `--rule` replaces the default profiles, as `--profile` does.
-        let profiles = if formulas.is_empty() || values.is_given("profile") {
-            let is_default = |profile: &M::Profile| M::DEFAULT_PROFILES.contains(profile);
-            values.chosen_or("profile", M::PROFILES, M::name_of, is_default)
-        } else {
-            Vec::new()
-        };
+        let mut profiles = M::PROFILES.to_vec();
+        if !options.profiles.is_empty() || !formulas.is_empty() {
+            profiles.retain(|&profile| options.names_profile(M::name_of(profile)));
+        } else if !options.all {
+            profiles.retain(|profile| M::DEFAULT_PROFILES.contains(profile));
+        }
 
         let mut cases: Vec<Case<M>> = Vec::new();
-        for faults in conditions::<M>(values)? {
-            let case = Case::new(&faults, values)?;
+        for faults in conditions::<M>(options)? {
+            let case = Case::new(&faults, &size)?;
             if cases.iter().all(|earlier| earlier.name != case.name) {
                 cases.push(case);
             }
@@ -154,7 +137,10 @@ pub(super) struct Case<M: LagModel> {
 
 impl<M: LagModel> Case<M> {
     /// Fails if a number is out of range.
-    fn new(faults: &Condition<M>, values: &ParameterValues) -> Result<Self, CheckError> {
+    fn new(
+        faults: &Condition<M>,
+        size: impl Fn(&str) -> Result<M::Constants, CheckError>,
+    ) -> Result<Self, CheckError> {
         let name = match faults[..] {
             [] => NO_FAULT.to_owned(),
             _ => faults.iter().map(|fault| fault.name).join("+"),
@@ -165,7 +151,7 @@ impl<M: LagModel> Case<M> {
             _ => format!("with {name}"),
         };
 
-        let mut constants = M::size(values, &name)?;
+        let mut constants = size(&name)?;
         for fault in faults {
             (fault.allow)(&mut constants);
         }

@@ -12,10 +12,10 @@ use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_protocol::mirror::MirrorFormula;
 use isrlab_protocol::properties::Property;
 
-use crate::check::{ModelFamily, Models};
+use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
-use crate::lag::{self, LagFault, LagModel};
-use crate::parameter::{ModelParameter, ParameterValues};
+use crate::lag::{self, LagFault, LagModel, LagOptions};
+use crate::range::narrow;
 
 mod constants;
 mod describe;
@@ -26,29 +26,14 @@ pub use constants::{MirrorConstants, MirrorProfile};
 use model::MirrorAction;
 pub use model::MirrorLag;
 
-pub(crate) static CHECK: ModelFamily = ModelFamily {
+/// The default of [`LagOptions::records`].
+pub const DEFAULT_RECORDS: u32 = 3;
+
+/// The check of this model.
+pub static CHECK: ModelFamily = ModelFamily {
     name: "mirror-lag",
     has_scenarios: false,
-    alias: Some("kafka-14112"),
     about: "How should a mirror, which copies a topic, compute its lag? (KAFKA-14112)",
-    parameters: &[
-        ModelParameter::names(
-            "profile",
-            || MirrorProfile::ALL.map(MirrorProfile::name).to_vec(),
-            "Check only this formula; repeatable. Released Kafka offers `flushed`, and the others \
-             are proposals [default: proposed-14112, corrected-14112, flushed]",
-        ),
-        lag::rule_parameter("Check your own formula, such as 'end_offset - lro - 1'; repeatable"),
-        lag::SET,
-        lag::condition_parameter::<MirrorLag>(),
-        ModelParameter::flag(
-            "all",
-            "Also check the other proposals, and the case `timed`",
-        )
-        .keeps_survey(),
-        ModelParameter::number("records", 3, "Number of records produced"),
-    ],
-    models: Models::Derived(lag::search_all::<MirrorLag>),
     summarize: |results| {
         results.secondary = &[
             "never-negative",
@@ -60,6 +45,22 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         lag::summarize::<MirrorLag>(results);
     },
 };
+
+/// Returns the name of the condition without faults, and then that of each fault.
+pub fn condition_names() -> Vec<&'static str> {
+    lag::condition_names::<MirrorLag>()
+}
+
+/// Runs all searches that the options select, and fills in `results`.
+pub(crate) fn search_all(
+    options: &LagOptions,
+    search: &mut SearchRunner<'_>,
+    results: &mut SearchResults,
+) -> Result<(), CheckError> {
+    let records = options.records.unwrap_or(DEFAULT_RECORDS);
+    let size = |_: &str| narrow("records", records, 1..=u32::MAX).map(MirrorConstants::no_fault);
+    lag::search_all::<MirrorLag>(options, size, search, results)
+}
 
 impl LagModel for MirrorLag {
     type Profile = MirrorProfile;
@@ -122,12 +123,6 @@ impl LagModel for MirrorLag {
 
     fn about(profile: MirrorProfile) -> String {
         profile.about()
-    }
-
-    fn size(values: &ParameterValues, _: &str) -> Result<MirrorConstants, CheckError> {
-        values
-            .positive("records", u32::MAX)
-            .map(MirrorConstants::no_fault)
     }
 
     fn build(

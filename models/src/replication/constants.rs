@@ -4,7 +4,7 @@
 //! and a log into 32.
 
 use crate::error::CheckError;
-use crate::parameter::in_range;
+use crate::range::in_range;
 
 /// Whether a state has the records that a true leader ever committed.
 #[derive(Clone, Copy, Debug, PartialEq)]

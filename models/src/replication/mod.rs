@@ -13,15 +13,16 @@
 //!
 //! We add an optional [`CommitTracking`]: the records that a true leader ever committed.
 
-use crate::check::{ModelFamily, Models, StateSpace, summary};
+use crate::check::{ModelFamily, StateSpace, summary};
 use crate::error::CheckError;
-use crate::parameter::{ModelParameter, ParameterValues};
+use crate::options::chosen;
 
 mod action;
 mod constants;
 mod describe;
 mod layout;
 mod model;
+mod options;
 mod profile;
 mod properties;
 mod steps;
@@ -30,39 +31,18 @@ mod view;
 
 pub use constants::{CommitTracking, Constants};
 pub use model::Replication;
+pub use options::ReplicationOptions;
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 
 const ELECTIONS: &str = "The controller elects leaders from its own copy of the ISR, and numbers \
     their terms (leader epochs). \
     Its messages (LeaderAndIsr) can be late, so a replaced leader may still act.";
 
-pub(crate) static CHECK: ModelFamily = ModelFamily {
+/// The check of this model.
+pub static CHECK: ModelFamily = ModelFamily {
     name: "replication",
     has_scenarios: false,
-    alias: None,
     about: "Do committed records survive when followers truncate their logs?",
-    parameters: &[
-        ModelParameter::names(
-            "profile",
-            || ReplicationProfile::NAMES.to_vec(),
-            "Check only this profile; repeatable",
-        )
-        .covering(ReplicationProfile::covering),
-        ModelParameter::number("replicas", 3, "Number of replicas (1 to 8)"),
-        ModelParameter::number("log-size", 1, "Maximum records in a log (1 to 8)"),
-        ModelParameter::number("records", 2, "Maximum records written in total (0 to 14)"),
-        ModelParameter::number(
-            "max-leader-epoch",
-            2,
-            "Highest leader epoch; the first is 0 (0 to 14)",
-        ),
-        ModelParameter::number(
-            "crashes",
-            0,
-            "How often a replica may crash and restart from its checkpoint (0 to 7)",
-        ),
-    ],
-    models: Models::Listed(models),
     summarize: |results| {
         summary::guarantees(results);
         results.terms = [summary::ISR, ELECTIONS].map(str::to_owned).to_vec();
@@ -74,21 +54,11 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
 };
 
 /// Returns two models for each selected profile: one without history, and one with it.
-fn models(values: &ParameterValues) -> Result<Vec<StateSpace>, CheckError> {
-    let constants = Constants {
-        replicas: values.number("replicas"),
-        log_size: values.number("log-size"),
-        max_records: values.number("records"),
-        max_leader_epoch: values.number("max-leader-epoch"),
-        crashes: values.number("crashes"),
-    };
+pub(crate) fn models(options: &ReplicationOptions) -> Result<Vec<StateSpace>, CheckError> {
+    let constants = options.constants();
 
     let mut models = Vec::new();
-    for profile in values.chosen(
-        "profile",
-        &ReplicationProfile::ALL,
-        ReplicationProfile::name,
-    ) {
+    for profile in chosen(&ReplicationProfile::ALL, &options.profiles) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
         for history in [CommitTracking::Omitted, CommitTracking::Tracked] {
             let model = Replication::new(profile, constants, history)?;

@@ -89,7 +89,7 @@ impl ReplicationProfile {
     }
 
     /// Returns the name of the generation that truncates like this profile of the simulator, if there is one.
-    pub(super) fn covering(profile: Profile) -> Option<&'static str> {
+    pub fn covering(profile: Profile) -> Option<&'static str> {
         let covering = match profile.follower_truncation {
             FollowerTruncation::ToHighWatermark => Self::TruncateToHw,
             FollowerTruncation::EpochEnd => Self::Kip101,

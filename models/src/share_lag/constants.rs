@@ -46,7 +46,8 @@ pub enum ShareProfile {
 }
 
 impl ShareProfile {
-    pub(crate) const ALL: [Self; 9] = [
+    /// All profiles, in the order of the results.
+    pub const ALL: [Self; 9] = [
         Self::EndMinusStart,
         Self::Kip1226,
         Self::Kafka42,
@@ -59,7 +60,7 @@ impl ShareProfile {
     ];
 
     /// Returns the name of the profile that computes the lag like this profile of the simulator, if there is one.
-    pub(super) fn covering(profile: Profile) -> Option<&'static str> {
+    pub fn covering(profile: Profile) -> Option<&'static str> {
         match profile.share? {
             ShareRules::Kafka42 | ShareRules::Kafka43 => Some(Self::Kafka42.name()),
             ShareRules::Kafka44 => Some(Self::Kip1226.name()),
@@ -67,7 +68,8 @@ impl ShareProfile {
         }
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    /// Returns the name that `--profile` takes.
+    pub fn name(self) -> &'static str {
         self.into()
     }
 
@@ -140,9 +142,9 @@ pub struct ShareConstants {
 
 impl ShareConstants {
     /// The default of `deliveries`.
-    pub(super) const DELIVERIES: u16 = 2;
+    pub const DELIVERIES: u16 = 2;
     /// The default of `writes`.
-    pub(super) const WRITES: u32 = 2;
+    pub const WRITES: u32 = 2;
 
     /// Returns a bound without faults.
     pub const fn no_fault(records: u32) -> Self {

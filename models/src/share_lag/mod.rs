@@ -13,72 +13,32 @@ use std::sync::Arc;
 use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_protocol::properties::Property;
 
-use crate::check::{ModelFamily, Models};
+use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
 use crate::lag::{self, LagFault, LagModel};
-use crate::parameter::{ModelParameter, ParameterValues};
 
 mod constants;
 mod describe;
 mod model;
+mod options;
 mod state;
 mod steps;
 
 pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
+pub use options::ShareLagOptions;
 
 /// The name of the fault that changes the leader.
 const FAIL_OVER: &str = "fail-over";
 
-/// The default of `--deliveries` under [`FAIL_OVER`]. With a limit of 2, an available record has had at most one
-/// delivery. So a new leader that resets the delivery count to 1 would pass.
-const DELIVERIES_UNDER_FAIL_OVER: u16 = 3;
-
 /// The name of the fault that deletes records.
 const DELETION: &str = "deletion";
 
-/// The default of `--records` for a user's formula under [`DELETION`]. A formula that reads the log start offset can
-/// subtract a finished and deleted record twice. With a floor of 1, that shows only if two more records are left.
-const RECORDS_UNDER_DELETION: u32 = 3;
-
-pub(crate) static CHECK: ModelFamily = ModelFamily {
+/// The check of this model.
+pub static CHECK: ModelFamily = ModelFamily {
     name: "share-lag",
     has_scenarios: false,
-    alias: Some("kip-1226"),
     about: "What is the lag of a share group, which finishes records in any order? (KIP-1226)",
-    parameters: &[
-        ModelParameter::names(
-            "profile",
-            || ShareProfile::ALL.map(ShareProfile::name).to_vec(),
-            "Check only this profile; repeatable. The defaults are the formulas \
-             end-minus-start and kip-1226, on Kafka 4.4. The others vary kip-1226: \
-             bug-* add a fixed bug of Kafka, and broken-* are deliberately wrong",
-        )
-        .covering(ShareProfile::covering),
-        lag::rule_parameter(
-            "Check your own formula, such as 'end_offset - start_offset'; repeatable",
-        ),
-        lag::SET,
-        lag::condition_parameter::<ShareLag>(),
-        ModelParameter::flag("all", "Check every profile").keeps_survey(),
-        ModelParameter::number(
-            "records",
-            2,
-            "Number of records produced. Without it, --rule has 3 under `deletion`",
-        ),
-        ModelParameter::number(
-            "writes",
-            ShareConstants::WRITES,
-            "Maximum writes in flight to the share coordinator",
-        ),
-        ModelParameter::number(
-            "deliveries",
-            ShareConstants::DELIVERIES as u32,
-            "Maximum deliveries of a record (group.share.delivery.count.limit). \
-             Without it, `fail-over` has 3",
-        ),
-    ],
-    models: Models::Derived(lag::search_all::<ShareLag>),
     summarize: |results| {
         results.secondary = &[
             "exact",
@@ -94,6 +54,21 @@ pub(crate) static CHECK: ModelFamily = ModelFamily {
         lag::summarize::<ShareLag>(results);
     },
 };
+
+/// Returns the name of the condition without faults, and then that of each fault.
+pub fn condition_names() -> Vec<&'static str> {
+    lag::condition_names::<ShareLag>()
+}
+
+/// Runs all searches that the options select, and fills in `results`.
+pub(crate) fn search_all(
+    options: &ShareLagOptions,
+    search: &mut SearchRunner<'_>,
+    results: &mut SearchResults,
+) -> Result<(), CheckError> {
+    let size = |condition: &str| options.size(condition);
+    lag::search_all::<ShareLag>(&options.lag, size, search, results)
+}
 
 impl LagModel for ShareLag {
     type Profile = ShareProfile;
@@ -152,27 +127,6 @@ impl LagModel for ShareLag {
 
     fn about(profile: ShareProfile) -> String {
         profile.about()
-    }
-
-    fn size(values: &ParameterValues, condition: &str) -> Result<ShareConstants, CheckError> {
-        let has_own_formula = !values.definitions.formulas.is_empty();
-        let records = if has_own_formula && condition == DELETION && !values.is_given("records") {
-            RECORDS_UNDER_DELETION
-        } else {
-            values.positive("records", u32::MAX)?
-        };
-
-        let deliveries = if condition == FAIL_OVER && !values.is_given("deliveries") {
-            DELIVERIES_UNDER_FAIL_OVER
-        } else {
-            values.positive("deliveries", i16::MAX as u32)? as u16
-        };
-
-        Ok(ShareConstants {
-            writes: values.positive("writes", u32::MAX)?,
-            deliveries,
-            ..ShareConstants::no_fault(records)
-        })
     }
 
     fn build(

@@ -13,7 +13,7 @@ pub(super) const DEFAULT_RULES: [TimestampRules; 3] = [
 
 /// A topic's timestamp type, and the fault of its brokers or producers.
 #[derive(Clone, Copy, Debug, PartialEq, strum::Display)]
-pub(crate) enum TimestampCondition {
+pub enum TimestampCondition {
     /// The leader keeps the producer's timestamps, and there is no fault.
     CreateTime,
     /// Producers also send a time so far back that Kafka's 64-bit difference overflows.
@@ -27,6 +27,13 @@ pub(crate) enum TimestampCondition {
 }
 
 impl TimestampCondition {
+    /// Returns each condition after its name, in the order of the results.
+    pub fn named() -> impl Iterator<Item = (&'static str, Self)> {
+        CONDITIONS
+            .into_iter()
+            .map(|condition| (condition.name, condition.faults))
+    }
+
     pub(super) fn timestamp_type(self) -> TimestampType {
         match self {
             Self::CreateTime | Self::Overflow => TimestampType::CreateTime,

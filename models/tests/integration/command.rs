@@ -1,49 +1,48 @@
 //! Runs a check in this process, from the arguments of `isrlab check`.
 
-use isrlab_models::CHECKS;
-use isrlab_models::check::{CheckRequest, ModelCheckResults};
-use isrlab_models::parameter::{ParameterKind, ParameterValues};
+use std::time::Duration;
 
-/// Runs a check. `line` is its name, then its parameters and some options of the search.
+use isrlab::model_args::ModelArgs;
+use isrlab_models::check::ModelCheckResults;
+
+/// The options of the search that [`results`] takes. All others are those of the model.
+const SEARCH_OPTIONS: [&str; 6] = [
+    "max-states",
+    "threads",
+    "timeout-s",
+    "property",
+    "require",
+    "quiet",
+];
+
+/// Runs a check. `line` is its name, then its options and some options of the search.
 pub(crate) fn results(line: &str) -> ModelCheckResults {
-    let mut words = line.split_whitespace();
-    let name = words.next().expect("the name of a check");
-    let check = CHECKS
-        .into_iter()
-        .find(|check| check.name == name)
-        .expect("a known check");
-    let mut request = CheckRequest {
-        values: ParameterValues::new(check.parameters),
-        ..CheckRequest::default()
-    };
+    let mut words = line.split_whitespace().peekable();
+    let check = words.next().expect("the name of a check");
+    let mut options = Vec::new();
     while let Some(option) = words.next() {
         let name = option.strip_prefix("--").expect("an option");
-        let mut value = || words.next().expect("a value");
-        if let Some(parameter) = check
-            .parameters
-            .iter()
-            .find(|parameter| parameter.name == name)
-        {
-            let is_flag = matches!(parameter.kind, ParameterKind::Flag);
-            let text = if is_flag { "true" } else { value() };
-            request.values.parse(name, text).expect(line);
-            continue;
-        }
+        let value = words.next_if(|word| !word.starts_with("--"));
+        options.push((name, value.unwrap_or("true")));
+    }
+    let (of_search, of_model): (Vec<_>, Vec<_>) = options
+        .into_iter()
+        .partition(|(name, _)| SEARCH_OPTIONS.contains(name));
+
+    let args = ModelArgs::from_parameters(check, &of_model).expect(line);
+    let mut request = args.request(|_, _| ()).expect(line);
+    for (name, value) in of_search {
+        let number = || value.parse::<u64>().expect("a number");
         match name {
-            "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
-            "threads" => request.threads = Some(value().parse().expect("a number")),
-            "timeout-s" => {
-                let seconds = value().parse().expect("a number");
-                request.limits.timeout = Some(std::time::Duration::from_secs(seconds));
-            }
-            "property" => request.properties.push(value().to_owned()),
-            "require" => request.gate.require.push(value().to_owned()),
-            "quiet" => {}
-            _ => panic!("{line}: unknown option {option}"),
+            "max-states" => request.limits.max_states = Some(number()),
+            "threads" => request.threads = Some(number() as usize),
+            "timeout-s" => request.limits.timeout = Some(Duration::from_secs(number())),
+            "property" => request.properties.push(value.to_owned()),
+            "require" => request.gate.require.push(value.to_owned()),
+            _ => {}
         }
     }
-    request.values.resolve(|_, _| ()).expect(line);
-    check
-        .run(&request, &mut |_| ())
+    request
+        .run(&mut |_| ())
         .unwrap_or_else(|error| panic!("{line}: {error}"))
 }

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use isrlab::model_args::ModelArgs;
 use isrlab_checker::{Limits, Verdict};
-use isrlab_models::Definitions;
 use isrlab_models::check::CheckRequest;
 use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR, TOLERATES};
 use isrlab_models::isr::{
-    Behaviour, CHECK, Counter, Graph, InitialStates, OWN, PropertyGroup, SearchBudget, Setting,
-    exact_bound, settings,
+    Behaviour, Counter, Graph, InitialStates, IsrOptions, OWN, PropertyGroup, SearchBudget,
+    Setting, exact_bound, settings,
 };
-use isrlab_models::parameter::{Argument, ParameterValues};
+use isrlab_models::{Definitions, ModelOptions};
 use isrlab_protocol::IsrProfile;
 use isrlab_protocol::expression::Expression;
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
@@ -19,28 +19,28 @@ use isrlab_sim::spec::invariant::InvariantVariable;
 
 use crate::isr_bounds::UNBOUNDED;
 
-/// Returns the values for the text of a rule file. `options` has words such as `gap=1`, `start=election` or
+/// Returns the options for the text of a rule file. `options` has words such as `gap=1`, `start=election` or
 /// `rule.wait=5s`.
-pub(crate) fn values(rule: &str, options: &str) -> ParameterValues {
-    let (mut values, mut overrides) = (ParameterValues::new(CHECK.parameters), Vec::new());
+pub(crate) fn values(rule: &str, options: &str) -> IsrOptions {
+    let (mut parameters, mut overrides) = (Vec::new(), Vec::new());
     for option in options.split_whitespace() {
         let (name, value) = option.split_once('=').expect("NAME=VALUE");
-        let argument = value
-            .parse()
-            .map_or(Argument::Name(value.into()), Argument::Number);
-        match CHECK
-            .parameters
-            .iter()
-            .find(|parameter| parameter.name == name)
-        {
-            Some(parameter) => values.push(parameter, argument),
-            None => overrides.push((name.to_owned(), value.to_owned())),
+        if name.contains('.') {
+            overrides.push((name.to_owned(), value.to_owned()));
+        } else {
+            parameters.push((name, value));
         }
     }
+
+    let args = ModelArgs::from_parameters("isr", &parameters).expect(options);
+    let ModelOptions::Isr(values) = args.request(|_, _| ()).expect(options).options else {
+        panic!("the options of another model");
+    };
     let rule = RuleFile::parse(rule, "mine").unwrap_or_else(|error| panic!("{error}"));
-    values.definitions =
-        Definitions::new(&[rule], Vec::new(), &overrides).expect("valid overrides");
-    values
+    IsrOptions {
+        definitions: Definitions::new(&[rule], Vec::new(), &overrides).expect("valid overrides"),
+        ..values
+    }
 }
 
 fn library(name: &str) -> &'static str {
@@ -216,20 +216,19 @@ fn only_a_rule_that_may_be_unsafe_gets_late_removals() {
 /// Returns the request that checks a rule file.
 fn request(rule: &str, options: &str) -> CheckRequest {
     CheckRequest {
-        values: values(rule, options),
         threads: Some(1),
         // The default limit would make the result depend on the speed of the machine.
         limits: Limits {
             timeout: Some(Duration::from_secs(3_600)),
             ..Limits::default()
         },
-        ..CheckRequest::default()
+        ..CheckRequest::new(ModelOptions::Isr(values(rule, options)))
     }
 }
 
 /// Runs the check, and returns the verdict and the detail of a property.
 fn verdict(request: &CheckRequest, property: &str) -> (Verdict, String) {
-    let results = CHECK.run(request, &mut |_| ()).expect("a valid request");
+    let results = request.run(&mut |_| ()).expect("a valid request");
     let sentence = results
         .sentences
         .iter()
@@ -447,8 +446,10 @@ fn an_invariant_about_a_fault_of_a_scenario_is_refused() {
     std::fs::write(path, text).expect("a writable folder");
     let mut file = InvariantFile::load(path, &[]).expect("a valid file");
     file.invariants[0].condition = Expression::Quantity(InvariantVariable::Fault(0));
-    let mut values = ParameterValues::new(CHECK.parameters);
-    values.definitions = Definitions::new(&[], vec![file], &[]).expect("no overrides");
+    let values = IsrOptions {
+        definitions: Definitions::new(&[], vec![file], &[]).expect("no overrides"),
+        ..IsrOptions::default()
+    };
     let error = settings(&values).expect_err("no named faults").to_string();
     assert!(error.contains("use `faults`"), "{error}");
 }

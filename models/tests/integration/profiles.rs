@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use isrlab::model_args::ModelArgs;
 use isrlab_checker::Verdict;
-use isrlab_models::CHECKS;
 
 use crate::command::results;
 
@@ -54,9 +54,9 @@ fn assert_results(check: &str, cases: &[Case]) {
         );
     }
 
-    // The first parameter of each check selects the profiles.
-    let family = CHECKS.into_iter().find(|family| family.name == check);
-    for profile in family.unwrap().parameters[0].accepted() {
+    let args = ModelArgs::from_parameters(check, &[]).unwrap();
+    let (_, profiles) = args.column_option();
+    for profile in profiles {
         assert!(
             cases.iter().any(|case| case.profile == profile),
             "{profile}"

@@ -29,6 +29,7 @@ use crate::error::CheckError;
 use crate::isr::counter::Counter;
 use crate::isr::custom::coverage::RuleCoverage;
 use crate::isr::custom::invariant::OWN_FOR_BROKER_2;
+use crate::isr::options::IsrOptions;
 use crate::isr::setting::{PropertyGroup, Setting};
 
 /// The limit on the states of a graph in the first pass. Such a search takes less than a second.
@@ -182,6 +183,7 @@ impl Task {
 /// All searches of one command.
 pub(super) struct SearchPlan<'a> {
     request: &'a CheckRequest,
+    options: &'a IsrOptions,
     /// The built-in properties to check.
     counters: &'a [&'static Counter],
     /// Records which comparisons of the user's rules the searches test.
@@ -195,6 +197,7 @@ impl<'a> SearchPlan<'a> {
     /// Plans a task for each setting, and for each confirmation that it may need.
     pub(super) fn new(
         request: &'a CheckRequest,
+        options: &'a IsrOptions,
         settings: &[Setting],
         counters: &'a [&'static Counter],
         coverage: &'a [Arc<RuleCoverage>],
@@ -209,13 +212,14 @@ impl<'a> SearchPlan<'a> {
             };
             let index = tasks.len();
             tasks.push(Task::new(setting.clone(), role));
-            for real in confirmations(setting, &request.values) {
+            for real in confirmations(setting, options) {
                 tasks.push(Task::new(real, Role::Confirms(index)));
             }
         }
 
         SearchPlan {
             request,
+            options,
             counters,
             coverage,
             own_deadline: own_timeout.map(|timeout| Instant::now() + timeout),
@@ -352,7 +356,7 @@ impl<'a> SearchPlan<'a> {
             finding.fails(request)
                 && (!needs_safety || finding.setting.focus == PropertyGroup::Safety)
         };
-        !request.values.is_given("all")
+        !self.options.all
             && violations.clone().any(is_decisive)
             && named.all(|name| violations.clone().any(|finding| finding.name() == name))
     }

@@ -21,9 +21,13 @@ use super::table::MAX_REPLICAS;
 use crate::error::CheckError;
 use crate::isr::custom::{has_own_durations, shorter_log};
 use crate::isr::hidden::visible_counts;
+use crate::isr::options::{IsrOptions, ModelTime};
 use crate::isr::properties;
-use crate::isr::setting::{Behaviour, Custom, InitialStates, MAX_TICKS, PropertyGroup, Setting};
-use crate::parameter::{ParameterValues, in_range};
+use crate::isr::setting::{
+    Behaviour, Custom, InitialStates, MAX_RECORDS, MAX_TICKS, PropertyGroup, Setting,
+};
+use crate::options::chosen;
+use crate::range::narrow;
 use crate::text::seconds;
 
 /// The length of a tick if `--lag` does not divide the default lag time. The help of `--lag` states it.
@@ -32,24 +36,23 @@ const FALLBACK_TICK_MS: i64 = 1_000;
 /// Kafka's defaults of `replica.lag.time.max.ms`, before 2.5 and since (KIP-537).
 const DEFAULT_LAG_TIMES_MS: [i64; 2] = [10_000, 30_000];
 
-/// Returns the settings that `check isr` searches for these values. It adds others to confirm a violation.
+/// Returns the settings that `check isr` searches for these options. It adds others to confirm a violation.
 ///
 /// # Errors
 /// If a value is out of range, or the model cannot represent one of the user's expressions.
-pub fn settings(values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
+pub fn settings(options: &IsrOptions) -> Result<Vec<Setting>, CheckError> {
     let mut settings = Vec::new();
-    for default in defaults(values)? {
-        let base = with_options(default, values)?;
-        base.validate()?;
-        for cluster in clusters(&base, values)? {
-            settings.extend(settings_of(&cluster, values));
+    for default in defaults(options)? {
+        let base = with_options(default, options)?;
+        for cluster in clusters(&base, options)? {
+            settings.extend(settings_of(&cluster, options));
         }
     }
     Ok(settings)
 }
 
 /// Returns the settings with only real followers that can confirm or refute a violation in `setting`.
-pub(super) fn confirmations(setting: &Setting, values: &ParameterValues) -> Vec<Setting> {
+pub(super) fn confirmations(setting: &Setting, options: &IsrOptions) -> Vec<Setting> {
     // The model has at most two real followers, so it can replace only one hidden follower.
     if setting.hidden != 1 {
         return Vec::new();
@@ -61,7 +64,7 @@ pub(super) fn confirmations(setting: &Setting, values: &ParameterValues) -> Vec<
         ..setting.clone()
     }];
 
-    for frozen in frozen(&settings[0], values) {
+    for frozen in frozen(&settings[0], options) {
         settings.push(Setting {
             // With the leader, that is exactly the minimum. So one removal freezes the high watermark.
             followers: frozen.min_isr as u8 - 1,
@@ -74,7 +77,7 @@ pub(super) fn confirmations(setting: &Setting, values: &ParameterValues) -> Vec<
 /// Returns copies of a setting without hidden followers, one for each `min.insync.replicas` that can stop its commits.
 ///
 /// From Kafka 3.7 on, a small ISR holds the high watermark back. Unlike a follower, it can do that forever.
-fn frozen(setting: &Setting, values: &ParameterValues) -> Vec<Setting> {
+fn frozen(setting: &Setting, options: &IsrOptions) -> Vec<Setting> {
     let may_freeze = setting
         .custom
         .as_deref()
@@ -85,7 +88,7 @@ fn frozen(setting: &Setting, values: &ParameterValues) -> Vec<Setting> {
 
     // These versions cap the minimum by the number of replicas.
     let replicas = u32::from(setting.replicas());
-    let minimums = match values.definitions.min_isr() {
+    let minimums = match options.definitions.min_isr() {
         _ if setting.reads(StateQuantity::MinIsr) => vec![setting.min_isr.min(replicas)],
         Some(given) => vec![given.min(replicas)],
         None => (1..=replicas).collect::<Vec<_>>(),
@@ -101,15 +104,15 @@ fn frozen(setting: &Setting, values: &ParameterValues) -> Vec<Setting> {
 }
 
 /// Returns the built-in profiles that `--profile` names, or else the default ones.
-fn built_in_profiles(values: &ParameterValues) -> Vec<Profile> {
-    let names = values.names("profile");
+fn built_in_profiles(options: &IsrOptions) -> Vec<Profile> {
+    let names = options.profiles.iter().map(String::as_str).collect_vec();
     if !names.is_empty() {
         Profile::all()
             .filter(|profile| names.contains(&profile.name()))
             .collect()
-    } else if values.is_given("all") {
+    } else if options.all {
         IsrProfile::ALL.map(Profile::of_isr).to_vec()
-    } else if values.definitions.invariants.is_empty() {
+    } else if options.definitions.invariants.is_empty() {
         [Pre4485, Proposed4485, Post4485, EqualLeo]
             .map(Profile::of_isr)
             .to_vec()
@@ -121,8 +124,8 @@ fn built_in_profiles(values: &ParameterValues) -> Vec<Profile> {
 /// Returns the profiles to check, each with the index of the user's rule on top of it.
 ///
 /// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
-fn profiles(values: &ParameterValues) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
-    let definitions = &values.definitions;
+fn profiles(options: &IsrOptions) -> Result<Vec<(Profile, Option<usize>)>, CheckError> {
+    let definitions = &options.definitions;
     if let Some(formula) = definitions.formulas.first() {
         return Err(CheckError::Invalid(format!(
             "--rule: {} is a formula for a lag, not an ISR rule; check it with mirror-lag or share-lag",
@@ -130,11 +133,11 @@ fn profiles(values: &ParameterValues) -> Result<Vec<(Profile, Option<usize>)>, C
         )));
     }
 
-    let names = values.names("profile");
+    let names = options.profiles.iter().map(String::as_str).collect_vec();
     let names_a_rule = names.iter().any(|name| name.parse::<Profile>().is_err());
     let mut profiles = Vec::new();
     if names_a_rule || !definitions.has_rules() {
-        for profile in built_in_profiles(values) {
+        for profile in built_in_profiles(options) {
             profiles.push((profile, None));
         }
     }
@@ -168,10 +171,10 @@ fn profiles(values: &ParameterValues) -> Result<Vec<(Profile, Option<usize>)>, C
 }
 
 /// Returns the defaults of each profile to check, followed by those for its invariants.
-fn defaults(values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
-    let definitions = &values.definitions;
+fn defaults(options: &IsrOptions) -> Result<Vec<Setting>, CheckError> {
+    let definitions = &options.definitions;
     let mut defaults = Vec::new();
-    for (base, rule_index) in profiles(values)? {
+    for (base, rule_index) in profiles(options)? {
         let rule = rule_index.map(|index| &definitions.rules[index]);
         let of_rule = rule.iter().flat_map(|(_, own)| &own.invariants);
         let shared = definitions
@@ -183,11 +186,11 @@ fn defaults(values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
 
         let mut customs = Vec::new();
         match rule {
-            Some(_) => customs.extend(at_each_lag_time(&base, rule, None, values)?),
-            None => defaults.push(built_in(&base, values)?),
+            Some(_) => customs.extend(at_each_lag_time(&base, rule, None, options)?),
+            None => defaults.push(built_in(&base, options)?),
         }
         for invariant in invariants {
-            customs.extend(at_each_lag_time(&base, rule, Some(invariant), values)?);
+            customs.extend(at_each_lag_time(&base, rule, Some(invariant), options)?);
         }
         defaults.extend(customs.into_iter().map(|custom| with_custom(&base, custom)));
     }
@@ -217,10 +220,10 @@ fn at_each_lag_time(
     base: &Profile,
     rule: Option<&(file::Rule, OwnRule)>,
     invariant: Option<&InvariantSpec>,
-    values: &ParameterValues,
+    options: &IsrOptions,
 ) -> Result<Vec<Custom>, CheckError> {
-    let analyse = |lag_time_ms| Custom::new(base, rule, invariant, lag_time_ms, values);
-    if rule.is_none() || values.definitions.lag_time_ms().is_some() {
+    let analyse = |lag_time_ms| Custom::new(base, rule, invariant, lag_time_ms, options);
+    if rule.is_none() || options.definitions.lag_time_ms().is_some() {
         return Ok(vec![analyse(None)?]);
     }
 
@@ -262,27 +265,25 @@ fn with_custom(base: &Profile, custom: Custom) -> Setting {
 }
 
 /// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
-fn built_in(profile: &Profile, values: &ParameterValues) -> Result<Setting, CheckError> {
+fn built_in(profile: &Profile, options: &IsrOptions) -> Result<Setting, CheckError> {
     let isr_profile = profile.isr_profile;
     let setting = Setting::of(isr_profile);
-    let given = values.definitions.lag_time_ms();
+    let given = options.definitions.lag_time_ms();
     let lag_ms = given.unwrap_or(profile.defaults.replica_lag_time_max.as_millis() as i64);
 
     // A `--gap` such as 1s needs shorter ticks than the default.
-    let lag_for_gap = values.duration_ms("gap").and_then(|gap_ms| {
+    let lag_for_gap = options.gap_ms().and_then(|gap_ms| {
         (setting.lag..=MAX_TICKS).step_by(2).find(|&lag| {
             let lag = i64::from(lag);
             lag_ms % lag == 0 && whole_ticks(gap_ms, lag_ms / lag).is_some()
         })
     });
-    let lag = values
-        .optional("lag")
-        .or(lag_for_gap)
-        .unwrap_or(setting.lag);
-    in_range("lag", lag, 1..=MAX_TICKS.into())?;
+    let default_lag = lag_for_gap.unwrap_or(setting.lag);
+    let lag = options.lag.unwrap_or(default_lag.into());
+    let lag: u8 = narrow("lag", lag, 1..=MAX_TICKS.into())?;
 
     let has_whole_period = i64::from(lag) % isr_profile.rules().check_period_divisor == 0;
-    if !has_whole_period && !values.is_given("period") {
+    if !has_whole_period && options.period.is_none() {
         return Err(CheckError::Unrepresentable(format!(
             "looking for slow followers after half of --lag {lag}; choose an even --lag, or give --period"
         )));
@@ -305,28 +306,43 @@ fn built_in(profile: &Profile, values: &ParameterValues) -> Result<Setting, Chec
     })
 }
 
-/// Overrides the defaults of a rule with the user's options.
-fn with_options(default: Setting, values: &ParameterValues) -> Result<Setting, CheckError> {
-    let number = |name, default: u8| values.optional(name).unwrap_or(default);
-    let gap = match values.duration_ms("gap") {
-        None => number("gap", (default.lag / 2).max(1)),
-        Some(gap_ms) => whole_ticks(gap_ms, default.tick_ms).ok_or_else(|| {
-            CheckError::Unrepresentable(format!(
-                "a --gap of {} in up to {MAX_TICKS} ticks of {}; choose a rounder value, or another --lag",
-                seconds(gap_ms),
-                default.time(1)
-            ))
-        })?,
+/// Overrides the defaults of a rule with the user's options. Fails if a number is out of range.
+fn with_options(default: Setting, options: &IsrOptions) -> Result<Setting, CheckError> {
+    let gap = match options.gap {
+        None => (default.lag / 2).max(1).into(),
+        Some(ModelTime::Ticks(ticks)) => ticks,
+        Some(ModelTime::Duration(duration)) => {
+            let gap_ms = duration.as_millis() as i64;
+            let ticks = whole_ticks(gap_ms, default.tick_ms).ok_or_else(|| {
+                CheckError::Unrepresentable(format!(
+                    "a --gap of {} in up to {MAX_TICKS} ticks of {}; choose a rounder value, or another --lag",
+                    seconds(gap_ms),
+                    default.time(1)
+                ))
+            })?;
+            ticks.into()
+        }
     };
+    let period = options.period.unwrap_or(default.period.into());
+    let default_writes = if options.steady { 1 } else { default.writes };
+    let writes = options.writes.unwrap_or(default_writes.into());
 
-    let steady = values.is_given("steady");
+    let max_ticks = u32::from(MAX_TICKS);
+    let max_records = u32::from(MAX_RECORDS);
     Ok(Setting {
-        followers: number("followers", 1),
-        gap,
-        writes: number("writes", if steady { 1 } else { default.writes }),
-        steady,
-        messages_max: values.number("messages"),
-        period: number("period", default.period),
+        followers: narrow("followers", options.followers.unwrap_or(1), 1..=2)?,
+        period: narrow("period", period, 1..=max_ticks)?,
+        gap: narrow("gap", gap, 1..=max_ticks)?,
+        writes: narrow("writes", writes, 0..=max_records)?,
+        steady: options.steady,
+        messages_max: match options.messages {
+            Some(messages) if default.custom.is_none() => {
+                narrow("messages", messages, 1..=max_records)?
+            }
+            // The user's expressions read `Custom::limits` instead, which can be larger.
+            Some(messages) => u8::try_from(messages).unwrap_or(u8::MAX),
+            None => default.messages_max,
+        },
         ..default
     })
 }
@@ -338,12 +354,12 @@ fn whole_ticks(time_ms: i64, tick_ms: i64) -> Option<u8> {
 }
 
 /// Returns `base` with each number of followers and each `min.insync.replicas`, the smallest cluster first.
-fn clusters(base: &Setting, values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
-    let given_min_isr = values.definitions.min_isr();
+fn clusters(base: &Setting, options: &IsrOptions) -> Result<Vec<Setting>, CheckError> {
+    let given_min_isr = options.definitions.min_isr();
     let reads_min_isr = base.reads(StateQuantity::MinIsr);
 
     let mut clusters: Vec<Setting> = Vec::new();
-    for size in cluster_sizes(base, values)? {
+    for size in cluster_sizes(base, options)? {
         let minimums = match given_min_isr {
             Some(given) => given..=given,
             None if !reads_min_isr => 1..=1,
@@ -365,7 +381,7 @@ fn clusters(base: &Setting, values: &ParameterValues) -> Result<Vec<Setting>, Ch
 }
 
 /// Returns `base` with each number of real and hidden followers that its rule needs, the smallest first.
-fn cluster_sizes(base: &Setting, values: &ParameterValues) -> Result<Vec<Setting>, CheckError> {
+fn cluster_sizes(base: &Setting, options: &IsrOptions) -> Result<Vec<Setting>, CheckError> {
     let with_real = |followers| Setting {
         followers,
         ..base.clone()
@@ -374,11 +390,11 @@ fn cluster_sizes(base: &Setting, values: &ParameterValues) -> Result<Vec<Setting
         hidden,
         ..base.clone()
     };
-    let given_min_isr = values.definitions.min_isr();
+    let given_min_isr = options.definitions.min_isr();
     let reads_min_isr = base.reads(StateQuantity::MinIsr);
 
     let sizes = match base.custom.as_deref() {
-        _ if values.is_given("followers") => vec![base.clone()],
+        _ if options.followers.is_some() => vec![base.clone()],
         // An invariant can relate any quantities, so hidden followers would often violate it.
         Some(custom) if custom.invariant.is_some() => {
             (1..=custom.followers).map(with_real).collect()
@@ -414,14 +430,14 @@ fn is_covered(cluster: &Setting, smaller: &[Setting]) -> bool {
 }
 
 /// Returns a setting of one cluster for each start, behaviour and focus.
-fn settings_of(cluster: &Setting, values: &ParameterValues) -> Vec<Setting> {
-    let behaviours = if values.is_given("behaviour") {
-        values.chosen("behaviour", &Behaviour::ALL, Behaviour::name)
-    } else {
+fn settings_of(cluster: &Setting, options: &IsrOptions) -> Vec<Setting> {
+    let behaviours = if options.behaviours.is_empty() {
         // A returning follower can do everything that one with `Behaviour::Any` can.
         vec![Behaviour::Diligent, Behaviour::Returning]
+    } else {
+        chosen(&Behaviour::ALL, &options.behaviours)
     };
-    let starts = values.chosen("start", &InitialStates::ALL, InitialStates::name);
+    let starts = chosen(&InitialStates::ALL, &options.starts);
 
     let mut settings = Vec::new();
     for start in starts {
@@ -440,8 +456,8 @@ fn settings_of(cluster: &Setting, values: &ParameterValues) -> Vec<Setting> {
     }
 
     // With `--followers` there are no hidden followers, which would stand for a frozen high watermark too.
-    if values.is_given("followers") && cluster.own_invariant().is_none() {
-        let copies = settings.iter().flat_map(|setting| frozen(setting, values));
+    if options.followers.is_some() && cluster.own_invariant().is_none() {
+        let copies = settings.iter().flat_map(|setting| frozen(setting, options));
         settings.extend(copies.collect_vec());
     }
     settings

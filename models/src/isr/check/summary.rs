@@ -18,11 +18,11 @@ use super::table::clusters;
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
 use crate::check::{Glossary, ModelCheckResults, ProfileResult, SearchResults};
 use crate::isr::counter::Counter;
+use crate::isr::options::IsrOptions;
 use crate::isr::properties::{
     self, COMMITS_RESUME, EARLIER_COMMITS, LIVENESS, LIVENESS_ADVICE, REJOINS_ISR, STAYS_IN_ISR,
 };
 use crate::isr::setting::{InitialStates, Setting};
-use crate::parameter::ParameterValues;
 use crate::text::{counted, listed};
 
 /// A survey compares the fixes of the ticket, so it shows the ticket's promises `g1` and `g2`.
@@ -275,12 +275,12 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
 /// Defines the terms and the profiles of the results, and says what was searched.
 pub(super) fn describe_settings(
     settings: &[Setting],
-    values: &ParameterValues,
+    options: &IsrOptions,
     results: &mut SearchResults,
 ) {
     results.terms = vec![ISR.to_owned()];
     results.terms.extend(for_each_subject(settings, terms_of));
-    if values.is_survey() {
+    if options.is_survey() {
         let promises = "The ticket makes two promises: g1 is the first, and g2 is a literal reading of the second.";
         results.terms.push(promises.to_owned());
     }

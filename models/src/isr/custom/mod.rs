@@ -21,9 +21,9 @@ use itertools::Itertools;
 
 use self::analysis::{Analysis, Compared, Interval, Threshold};
 use super::hidden::{clauses, counts_replicas};
+use super::options::IsrOptions;
 use super::setting::{Abstraction, Custom, MAX_TICKS, OwnInvariant};
 use crate::error::CheckError;
-use crate::parameter::ParameterValues;
 use crate::text::seconds;
 
 /// The largest constant in batches. Nine offsets with such gaps, and a new one between them, still fit into a byte.
@@ -64,9 +64,9 @@ impl Custom {
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&InvariantSpec>,
         lag_time_ms: Option<i64>,
-        values: &ParameterValues,
+        options: &IsrOptions,
     ) -> Result<Custom, CheckError> {
-        let definitions = &values.definitions;
+        let definitions = &options.definitions;
         let own = rule.map(|(_, own)| own);
         let profile = match own {
             Some(own) if own.own_base().name() == base.name() => own.alone(),
@@ -74,7 +74,7 @@ impl Custom {
             None => base.clone(),
         };
         let mut profile_name = profile.name().to_owned();
-        let mut limits = lag_limits(&profile, values);
+        let mut limits = lag_limits(&profile, options);
         if let Some(lag_time_ms) = lag_time_ms {
             profile_name += &format!(" at {}", seconds(lag_time_ms));
             limits.time_max = TimeMs(lag_time_ms);
@@ -95,13 +95,12 @@ impl Custom {
             .partition(|threshold| matches!(threshold.compared, Compared::Age(_)));
         let mut times: Vec<_> = ages.iter().map(|age| (&*age.key, age.value)).collect();
         let period_ms = profile.rules().check_period(limits.time_max).as_millis();
-        if !values.is_given("period") {
+        if options.period.is_none() {
             times.push(("check.period", period_ms));
         }
-        times.extend(values.duration_ms("gap").map(|gap_ms| ("--gap", gap_ms)));
+        times.extend(options.gap_ms().map(|gap_ms| ("--gap", gap_ms)));
         let shortest = analysis.shortest_interval();
-        let lag = values.optional("lag");
-        let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), lag)?;
+        let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), options.lag)?;
         let batch = choose_batch(&records)?;
 
         let skipped_interval = shortest.filter(|interval| interval.length_ms <= tick_ms);
@@ -142,16 +141,14 @@ pub(super) fn has_own_durations(rule: &ExpressionRule) -> bool {
 }
 
 /// Returns the limits on a follower's lag: those that the user has given, or else the profile's defaults.
-fn lag_limits(profile: &Profile, values: &ParameterValues) -> LagLimits {
+fn lag_limits(profile: &Profile, options: &IsrOptions) -> LagLimits {
     let defaults = &profile.defaults;
     let default_lag_ms = defaults.replica_lag_time_max.as_millis() as i64;
     LagLimits {
-        time_max: TimeMs(values.definitions.lag_time_ms().unwrap_or(default_lag_ms)),
-        messages_max: if values.is_given("messages") {
-            values.number::<u32>("messages").into()
-        } else {
-            defaults.replica_lag_max_messages
-        },
+        time_max: TimeMs(options.definitions.lag_time_ms().unwrap_or(default_lag_ms)),
+        messages_max: options
+            .messages
+            .map_or(defaults.replica_lag_max_messages, i64::from),
     }
 }
 

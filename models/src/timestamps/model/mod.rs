@@ -16,9 +16,7 @@ use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
 use super::profile::TimestampCondition;
-use super::state::{RECORDS_MAX, StoredEntry, TimestampState, WRAPPING};
-use crate::error::CheckError;
-use crate::parameter::in_range;
+use super::state::{StoredEntry, TimestampState, WRAPPING};
 use crate::text::counted;
 
 /// The size of the model.
@@ -64,10 +62,6 @@ pub(crate) enum TimestampAction {
 
 /// How often a clock may move back in one run, counted over both brokers.
 const STEPS_BACK_MAX: u8 = 1;
-/// The highest value of `--max-clock`. Each further tick multiplies the possible clocks and timestamps.
-const CLOCK_MAX: u32 = 4;
-/// The highest value of `--max-leader-epoch`. It lets each record of the longest log have its own epoch.
-const EPOCH_MAX: u32 = 3;
 
 /// The model of one profile within one bound.
 #[derive(Clone)]
@@ -78,20 +72,16 @@ pub(crate) struct TimestampModel {
 }
 
 impl TimestampModel {
-    /// Fails if a constant is out of range.
     pub(crate) fn new(
         rules: TimestampRules,
         condition: TimestampCondition,
         constants: TimestampConstants,
-    ) -> Result<Self, CheckError> {
-        in_range("max-clock", constants.max_clock, 1..=CLOCK_MAX)?;
-        in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
-        in_range("max-leader-epoch", constants.max_epoch, 0..=EPOCH_MAX)?;
-        Ok(Self {
+    ) -> Self {
+        Self {
             rules,
             condition,
             constants,
-        })
+        }
     }
 
     /// Returns the topic's timestamp settings. A timestamp may be one tick from the leader's clock.

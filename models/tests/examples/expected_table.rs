@@ -1,12 +1,12 @@
 //! Prints the current results of one check as rows for the tables in `models/expected`:
 //!
 //! ```text
-//! cargo run --release --example expected_table -- share-lag --all
+//! cargo run --release -p isrlab-models-tests --example expected_table -- share-lag --all
 //! ```
 //!
 //! Read the difference before you commit it: every changed line is a changed result.
 
-#[path = "../tests/integration/command.rs"]
+#[path = "../integration/command.rs"]
 mod command;
 
 fn main() -> csv::Result<()> {
