@@ -88,8 +88,9 @@ impl Environment {
 
         let arrives = self.network.arrival(id, at);
         self.monitor
+            .stats
             .on_sent(self.network.peek(id), &self.network, at, arrives);
-        if self.monitor.interest.messages {
+        if self.monitor.tracker().interest.messages {
             let message = self.network.describe(id);
             observer.emit(
                 self.scheduler.now(),
@@ -111,7 +112,7 @@ impl Environment {
 
     /// Reports a message that bypasses the network. It is sent and arrives now.
     pub(crate) fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
-        if self.monitor.interest.messages {
+        if self.monitor.tracker().interest.messages {
             let message = self.network.describe_as(DIRECT_MESSAGE_ID, envelope);
             let departs = self.scheduler.now();
             observer.emit(departs, Event::MessageSent { message, departs });
@@ -351,7 +352,7 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn emits_unchanged(&self) -> bool {
-        self.environment.monitor.interest.idle_fetches
+        self.environment.monitor.tracker().interest.idle_fetches
     }
 
     fn connect(&mut self, leader: BrokerIndex, number: u32) -> (ConnectionId, Generation) {

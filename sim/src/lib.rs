@@ -18,7 +18,7 @@
 //! | `clients` | producers, mirrors and share groups |
 //! | `environment` | turns the effects of a node into scheduled events |
 //! | `timestamps` | writes and validates the timestamps of records |
-//! | `monitor` | turns the events of nodes into public events and statistics |
+//! | `monitor` | turns the events of nodes into public events, statistics and the results of checks |
 //! | [`summary`] | the totals of a run, and its metrics |
 //! | [`history`] | checks a run from its events: which records survive, and how long clients waited |
 //! | `suspects` | the table that maps the facts of a run to the bugs of Kafka that can explain them |

@@ -60,6 +60,7 @@ impl LatestLeader {
 }
 
 /// Read access to the brokers, their machines and the network.
+#[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     pub config: &'a Config,
     pub history: &'a History,

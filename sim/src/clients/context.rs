@@ -56,7 +56,7 @@ impl ClientContext<'_> {
     /// Emits an event that only a trace of messages needs.
     #[inline]
     pub(super) fn trace(&mut self, event: Event<'_>) {
-        if self.environment.monitor.interest.messages {
+        if self.environment.monitor.tracker().interest.messages {
             self.emit(event);
         }
     }

@@ -15,8 +15,9 @@ use crate::engine::{self, SimTime, Streams};
 use crate::event::{Batch, Evidence, RecordEvent, Stream};
 use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
+use crate::monitor::Stats;
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
-use crate::summary::{RunSummary, WaitEnd};
+use crate::summary::WaitEnd;
 use crate::suspects::{Clue, suspected_cause};
 use isrlab_protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, ProducerTimer, RequestKind,
@@ -369,12 +370,12 @@ impl ClientEffects<'_, '_> {
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
     fn count_failure(&mut self) {
         if !self.sockets.is_of_mirror() {
-            self.stats().requests_failed += 1;
+            self.stats().on_request_failed();
         }
     }
 
     #[inline(always)]
-    fn stats(&mut self) -> &mut RunSummary {
+    fn stats(&mut self) -> &mut Stats {
         &mut self.cx.environment.monitor.stats
     }
 }
@@ -488,14 +489,13 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn created(&mut self) {
-        self.stats().requests += 1;
+        self.stats().on_request();
     }
 
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.call_back(batch, None);
         self.complete(batch.partition, batch.records);
-        self.stats().requests_acked += 1;
-        self.stats().records_acked += u64::from(batch.records);
+        self.stats().on_request_acked(batch.records);
         self.cx.emit(RecordEvent::Acknowledged {
             retries: batch.attempts,
             batch: self.event_batch(batch),
@@ -503,7 +503,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
-        self.stats().produce_errors.count(error);
+        self.stats().on_attempt_failed(error);
         let is_uncertain = matches!(
             error,
             ProduceError::RequestTimedOut | ProduceError::NetworkException
@@ -517,7 +517,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn retries(&mut self) {
-        self.stats().request_retries += 1;
+        self.stats().on_request_retried();
     }
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
@@ -538,7 +538,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn too_large(&mut self, setting: SizeLimit) {
-        *self.stats().too_large.entry(setting.name()).or_default() += 1;
+        self.stats().on_too_large(setting);
     }
 
     fn refused(&mut self, partition: u32, records: u32) {
@@ -555,7 +555,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
         self.complete(partition, records);
         // Refused records count as one request, which has failed.
-        self.stats().requests += 1;
+        self.stats().on_request();
         self.count_failure();
         self.cx.emit(RecordEvent::Refused {
             stream: self.stream(partition),

@@ -67,7 +67,7 @@ pub struct Backlog {
     /// The records that are still to be processed.
     pub records: i64,
     /// The highest value of `records` at any time, also between samples.
-    /// Adding a sample does not change it: `monitor/lag/extremes.rs` follows the peak, and copies it here.
+    /// Adding a sample does not change it: `monitor/stats/extremes.rs` follows the peak, and copies it here.
     pub records_max: i64,
     /// See [`LagSample::processed`].
     processed: u64,

@@ -354,7 +354,7 @@ impl Cluster {
         let now = self.now();
         let monitor = &mut self.environment.monitor;
         let mut fired = smallvec::SmallVec::<[_; 4]>::new();
-        for event in monitor.for_triggers.drain(..) {
+        for event in monitor.take_triggers() {
             find_triggers(&event, |trigger, subject| {
                 fired.extend(subject.map(|id| (trigger, id)))
             });
@@ -589,9 +589,9 @@ impl Cluster {
             self.measure_lags();
         }
 
-        let truncated_before = self.environment.monitor.stats.records_truncated;
+        let truncations = self.environment.monitor.tracker().truncations();
         let mut has_effect = self.apply(index, &spec, &brokers, &mut applied.stopped, observer);
-        applied.has_truncated = self.environment.monitor.stats.records_truncated > truncated_before;
+        applied.has_truncated = self.environment.monitor.tracker().truncations() > truncations;
         // A link or a broker that the fault does not find now can appear while it lasts.
         let may_act = has_effect || matches!(spec.effect, FaultEffect::Links { .. });
         if has_effect && self.slows_only_stopped_brokers(&spec.effect, &brokers) {

@@ -7,39 +7,35 @@
 use super::{Cluster, view};
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimDuration;
-use crate::event::{LagSample, Observer};
+use crate::event::Observer;
+use crate::event::reader::ReaderPartition;
 use crate::hardware::scheduled::Scheduled;
-use crate::monitor::{Monitor, Readers};
+use crate::monitor::{LagSources, LagTimer, Readers, Reporter};
 use isrlab_protocol::formula::ReaderKind;
 
 /// A reader's poll cycle is capped, so that the load lasts at least this many cycles. Otherwise a reader that
 /// polls once an hour would count as keeping up throughout a short run.
 const CYCLES_PER_RUN_MIN: u64 = 4;
 
-/// Borrows the fields of [`Readers`], so that the monitor stays mutable.
-macro_rules! readers {
-    ($cluster:expr) => {
-        &Readers {
-            consumers: &$cluster.consumers,
-            share: &|id| $cluster.share_groups[id.reader].view(id.index),
-        }
-    };
-}
-
 impl Cluster {
     /// Names a consumer, mirror or share group that still has committed records to process, as in
     /// `consumer c`.
     pub(super) fn reader_behind(&self) -> Option<String> {
-        let monitor = &self.environment.monitor;
-        monitor.reader_behind(&self.spec, view!(self), readers!(self), self.now())
+        let readers = &Readers {
+            consumers: &self.consumers,
+            share: &|id| self.share_groups[id.reader].view(id.index),
+        };
+        let tracker = self.environment.monitor.tracker();
+        tracker.reader_behind(&self.spec, view!(self), readers, self.now())
     }
 
     /// Measures the lags that the last handler may have changed.
-    #[inline(never)]
+    #[inline(always)]
     pub(super) fn measure_lags(&mut self) {
         let now = self.now();
+        let share = |id: ReaderPartition| self.share_groups[id.reader].view(id.index);
         let monitor = &mut self.environment.monitor;
-        monitor.measure_lags(view!(self), readers!(self), now);
+        monitor.measure_lags(|| *view!(self), &self.consumers, share, now);
     }
 
     /// Schedules the first check and the first sample of the reported lags.
@@ -83,16 +79,12 @@ impl Cluster {
         let now = self.now();
         let lag = &self.spec.lag;
         let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
-        let cycle_max = self.spec.duration / CYCLES_PER_RUN_MIN;
-        self.read_lags(observer, |monitor, samples, cycle, observer| {
-            monitor.stats.lag.record(now, samples, cycle.min(cycle_max));
-            if is_sample {
-                monitor.emit_lags(now, samples, observer);
-            }
-        });
-
-        let monitor = &mut self.environment.monitor;
-        monitor.summarise_lags(&self.spec, view!(self));
+        let timer = if is_sample {
+            LagTimer::CheckAndSample
+        } else {
+            LagTimer::Check
+        };
+        self.read_lags(timer, observer);
         self.keep_batch_sizes();
     }
 
@@ -108,51 +100,37 @@ impl Cluster {
         let now = self.now();
         if now <= self.spec.end_of_load() {
             self.repeat(Scheduled::SampleLags, self.spec.lag.sample_interval);
-            self.read_lags(observer, |monitor, samples, _, observer| {
-                monitor.emit_lags(now, samples, observer)
-            });
+            self.read_lags(LagTimer::Sample, observer);
         }
     }
 
-    /// Calls `report` for each formula of each reader, with a sample of each of its partitions and the
-    /// time that it needs for one poll and its records.
-    fn read_lags(
-        &mut self,
-        observer: &mut dyn Observer,
-        report: impl Fn(&mut Monitor, &[LagSample<'_>], SimDuration, &mut dyn Observer),
-    ) {
+    /// Shows the current state of each mirror and share group to the monitor.
+    fn read_lags(&mut self, timer: LagTimer, observer: &mut dyn Observer) {
         for task in 0..self.mirrors.len() {
             self.mirror(task, observer, MirrorTask::take_empty_polls);
         }
 
-        let share_formulas = self.spec.lag.formulas(ReaderKind::ShareGroup);
-        let mirror_formulas = self.spec.lag.formulas(ReaderKind::Mirror);
         let now = self.now();
-        let view = view!(self);
-        let mut samples = Vec::new();
+        let cycle_max = self.spec.duration / CYCLES_PER_RUN_MIN;
+        let tasks_of = |reader| &self.mirrors[self.spec.lag.tasks_of(reader)];
+        let sources = LagSources {
+            share: |id: ReaderPartition| self.share_groups[id.reader].view(id.index),
+            mirror: |id: ReaderPartition| MirrorTask::sample(tasks_of(id.reader), id.index),
+            cycle: |kind, reader: usize| {
+                let cycle = match kind {
+                    ReaderKind::ShareGroup => self.share_groups[reader].cycle(now),
+                    ReaderKind::Mirror => tasks_of(reader)[0].cycle,
+                };
+                cycle.min(cycle_max)
+            },
+        };
+
+        let out = &mut Reporter {
+            config: &self.config,
+            now,
+            observer,
+        };
         let monitor = &mut self.environment.monitor;
-
-        for (reader, spec) in self.spec.lag.share_groups.iter().enumerate() {
-            let group = &self.share_groups[reader];
-            for formula in share_formulas.iter().enumerate() {
-                for (index, record) in monitor.share_group(reader).iter().enumerate() {
-                    samples.push(record.sample(view, &spec.name, group.view(index), formula, now));
-                }
-                report(monitor, &samples, group.cycle(now), observer);
-                samples.clear();
-            }
-        }
-
-        for (reader, spec) in self.spec.lag.mirrors.iter().enumerate() {
-            let tasks = &self.mirrors[self.spec.lag.tasks_of(reader)];
-            for formula in mirror_formulas.iter().enumerate() {
-                for (index, record) in monitor.mirror(reader).iter().enumerate() {
-                    let state = MirrorTask::sample(tasks, index);
-                    samples.push(record.sample(view, &spec.name, state, formula, now));
-                }
-                report(monitor, &samples, tasks[0].cycle, observer);
-                samples.clear();
-            }
-        }
+        monitor.read_lags(&self.spec, view!(self), sources, timer, out);
     }
 }

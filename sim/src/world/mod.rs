@@ -13,7 +13,8 @@
 //! The terms in this file:
 //!
 //! - A *node* is a broker, the controller or a client. A *handler* is its function for one message or timer.
-//! - The *monitor* turns what the nodes do into statistics, and into the [`Event`]s that an [`Observer`] gets.
+//! - The *monitor* turns what the nodes do into statistics, and into the [`Event`](crate::event::Event)s that an
+//!   [`Observer`] gets. The loop reads only its *tracker*, which has the state of the partitions and no check.
 //! - A *sample* reports the state of the partitions or the hardware, at a fixed interval.
 //! - An *invariant* is a condition that the user has written, and that the monitor checks.
 
@@ -43,7 +44,7 @@ use crate::clients::producer::ProducerApplication;
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimTime;
 use crate::environment::Environment;
-use crate::event::{Event, Observer};
+use crate::event::Observer;
 use crate::hardware::network::HoldOutcome;
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::ClusterSpec;
@@ -130,23 +131,14 @@ impl Cluster {
     fn step(&mut self, event: &Scheduled, observer: &mut dyn Observer) {
         let now = self.now();
         let monitor = &mut self.environment.monitor;
-        monitor.stats.events += 1;
-        if monitor.interest.scheduler {
-            let number = monitor.stats.events;
-            observer.emit(now, Event::Scheduled { number });
-        }
-
-        // An invariant can become false just because time has passed since the previous event.
-        if monitor.has_invariants() {
-            monitor.check_due(view!(self), now);
-        }
+        monitor.on_scheduled(|| *view!(self), now, observer);
 
         let is_dropped = self.environment.network.may_drop() && self.try_drop(event);
         if !is_dropped {
             self.arrive(event, observer);
         }
 
-        if self.environment.monitor.is_backlog_due(now) && !self.is_settling {
+        if self.environment.monitor.tracker().is_backlog_due(now) && !self.is_settling {
             self.read_backlog(now);
         }
     }
@@ -183,7 +175,7 @@ impl Cluster {
         }
 
         // `defer` also reports the arrival of a message, so an observer can need it without a pause.
-        let needs_defer = self.may_defer || self.environment.monitor.interest.messages;
+        let needs_defer = self.may_defer || self.environment.monitor.tracker().interest.messages;
         if needs_defer && self.defer(*event, observer) {
             return;
         }
@@ -254,14 +246,12 @@ impl Cluster {
             self.deliver_notifications(observer);
         }
 
-        self.environment
-            .monitor
-            .flush(view!(self), self.now(), observer);
-        if self.environment.monitor.has_stale_lags() {
-            self.measure_lags();
-        }
+        let now = self.now();
+        let monitor = &mut self.environment.monitor;
+        monitor.flush(|| *view!(self), now, observer);
+        self.measure_lags();
 
-        if !self.environment.monitor.for_triggers.is_empty() {
+        if self.environment.monitor.tracker().has_triggers() {
             self.fire_triggers();
         }
         if !self.stalls.is_empty() {
@@ -272,14 +262,21 @@ impl Cluster {
     /// Evaluates the invariants of the partitions that have changed.
     #[inline(always)]
     fn check_invariants(&mut self) {
-        if self.environment.monitor.has_invariants() {
-            let now = self.now();
-            self.environment.monitor.check_touched(view!(self), now);
-        }
+        let now = self.now();
+        let monitor = &mut self.environment.monitor;
+        monitor.check_invariants(|| *view!(self), now);
     }
 
     fn now(&self) -> SimTime {
         self.environment.scheduler.now()
+    }
+}
+
+#[cfg(test)]
+impl Cluster {
+    /// Returns the state that the unit tests of the monitor read.
+    pub(crate) fn inspect(&self) -> (crate::view::View<'_>, &ControllerNode) {
+        (*view!(self), &self.controller)
     }
 }
 

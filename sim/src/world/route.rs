@@ -234,7 +234,7 @@ impl Cluster {
             queue.push_back(event);
         }
 
-        if environment.monitor.interest.messages
+        if environment.monitor.tracker().interest.messages
             && let Scheduled::Deliver(id) = event
         {
             let message = network.describe(id);
@@ -284,13 +284,11 @@ impl Cluster {
         let now = self.now();
         let monitor = &mut self.environment.monitor;
         let replicas = &self.brokers[index].replicas()[indices.clone()];
-        let must_remove = monitor.before_isr_check(replicas, &self.config, now);
+        monitor.before_isr_check(replicas, &self.config, now);
 
         self.broker(index, observer, |broker, cx| broker.check_isrs(indices, cx));
-        if must_remove {
-            context!(self, observer)
-                .report(|monitor, out| monitor.after_isr_check(&self.brokers[index], out));
-        }
+        context!(self, observer)
+            .report(|monitor, out| monitor.after_isr_check(&self.brokers[index], out));
     }
 
     /// Calls a handler of a broker.
@@ -316,7 +314,7 @@ impl Cluster {
         handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
     ) -> T {
         context!(self, observer)
-            .report(|monitor, out| monitor.check_fencing(&self.controller, out));
+            .report(|monitor, out| monitor.before_controller(&self.controller, out));
         context!(self, observer).call(NodeId::Controller, |cx| handler(&mut self.controller, cx))
     }
 

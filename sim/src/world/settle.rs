@@ -71,7 +71,7 @@ impl Cluster {
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Settled {
         // Ask now, because even a slow reader catches up once the load has stopped.
-        let slow_reader = self.environment.monitor.reader_falling_behind(&self.spec);
+        let slow_reader = self.environment.monitor.growing_backlog(&self.spec);
         self.is_settling = true;
         self.controller.stop_balancing();
         self.environment.network.cancel_waiting_holds();
@@ -109,8 +109,8 @@ impl Cluster {
             }
 
             // A consumer can catch up long before the rest of the cluster has settled.
-            let monitor = &mut self.environment.monitor;
-            monitor.sample_consumers(&self.spec, view!(self), &self.consumers, now);
+            let stats = &mut self.environment.monitor.stats;
+            stats.sample_consumers(&self.spec, view!(self), &self.consumers, now);
         };
 
         // The periodic checks of the lags have ended with the load.
@@ -129,7 +129,7 @@ impl Cluster {
     fn reasons_cut_short(
         &self,
         changes: LateChanges,
-        slow_reader: Option<String>,
+        slow_reader: Option<CutShort>,
     ) -> Vec<CutShort> {
         self.operators
             .values()
@@ -137,7 +137,7 @@ impl Cluster {
             .map(|operator| CutShort::Operation(operator.summary.name.clone()))
             .chain(changes.first.into_values())
             .chain(self.unsettled())
-            .chain(slow_reader.map(CutShort::GrowingBacklog))
+            .chain(slow_reader)
             .collect()
     }
 
@@ -195,7 +195,7 @@ impl Cluster {
             let has_leader = leader.is_some_and(|host| self.brokers[host.broker].is_serving());
 
             // Only the next leader shows which records have survived.
-            let has_records = self.environment.monitor.has_committed(partition);
+            let has_records = self.environment.monitor.tracker().has_committed(partition);
             if !has_leader && (has_records || self.may_get_leader(partition, state.leader)) {
                 Some(CutShort::NoLeader(partition))
             } else {

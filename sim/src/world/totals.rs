@@ -6,12 +6,30 @@
 use super::operator::Operator;
 use super::{Cluster, view};
 use crate::engine::SimTime;
-use crate::event::{NoObserver, Observer};
-use crate::monitor::Reporter;
+use crate::event::Observer;
+use crate::monitor::{ClusterState, Reporter};
 use crate::spec::FaultEffect;
 use crate::spec::OperatorCommand::CancelReassignment;
 use crate::summary::{DownForGood, RunSummary};
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+
+/// Borrows the fields of a [`ClusterState`], so that the monitor stays mutable.
+macro_rules! cluster_state {
+    ($cluster:expr) => {
+        &ClusterState {
+            spec: &$cluster.spec,
+            view: *view!($cluster),
+            records: &$cluster.arena.records,
+            consumers: &$cluster.consumers,
+            pending_moves: $cluster
+                .operators
+                .values()
+                .flat_map(Operator::pending_moves)
+                .map(|(partition, target)| (*partition, target.as_slice()))
+                .collect(),
+        }
+    };
+}
 
 impl Cluster {
     /// Returns the totals so far, without the history. The run can continue.
@@ -19,40 +37,27 @@ impl Cluster {
         // The faults without a length end here.
         self.environment.monitor.request_scan();
         self.measure_lags();
-
-        // `finish` closes the monitor's open periods, so the run continues with a copy from before.
-        let monitor = self.environment.monitor.clone();
-        let summary = self.finish(now, &mut NoObserver);
-        self.environment.monitor = monitor;
-        summary
+        self.summary(now)
     }
 
     /// Ends the run. Returns its totals, without the history.
     pub(crate) fn finish(&mut self, now: SimTime, observer: &mut dyn Observer) -> RunSummary {
-        let monitor = &mut self.environment.monitor;
-        monitor.summarise_lags(&self.spec, view!(self));
-        self.read_backlog(now);
-
         let out = &mut Reporter {
             config: &self.config,
             now,
             observer,
         };
-        self.environment
-            .monitor
-            .check_fencing(&self.controller, out);
+        let monitor = &mut self.environment.monitor;
+        monitor.finish(view!(self), &self.controller, out);
+        self.summary(now)
+    }
 
-        // The delays of a mirror's consumers are reported as backlogs.
-        let applications = &self.consumers[..self.spec.application_consumers().len()];
-        let mut summary = self
-            .environment
-            .monitor
-            .finish(view!(self), applications, now, observer);
-
+    /// Returns the totals that the run has if it ends at `now`.
+    fn summary(&self, now: SimTime) -> RunSummary {
+        let mut summary = self.environment.monitor.summary(cluster_state!(self), now);
         for group in &self.share_groups {
             group.add_counts(&mut summary.lag.groups);
         }
-        summary.lag.own_violations = self.environment.monitor.own_formula_violations();
 
         summary.last_fault = self.last_fault;
         summary.has_lost_metadata = self.quorum.has_lost_metadata;
@@ -157,10 +162,9 @@ impl Cluster {
     }
 
     /// Measures how far replicas and consumers are behind.
+    #[cold]
     pub(super) fn read_backlog(&mut self, now: SimTime) {
         let monitor = &mut self.environment.monitor;
-        let pending = self.operators.values().flat_map(Operator::pending_moves);
-        monitor.read_backlog(view!(self), &self.arena.records, pending, now);
-        monitor.sample_consumers(&self.spec, view!(self), &self.consumers, now);
+        monitor.read_backlogs(cluster_state!(self), now);
     }
 }

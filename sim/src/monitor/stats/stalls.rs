@@ -1,0 +1,90 @@
+//! Times the periods in which a leader has uncommitted records, and its high watermark stands still.
+
+use crate::engine::{SimDuration, SimTime};
+use crate::summary::{HwPause, RunSummary};
+use isrlab_protocol::ReplicaSlot;
+use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::node::REPLICAS_MAX;
+
+/// A high watermark has stalled if it stays below the log end offset for longer than this.
+const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
+
+/// Marks a high watermark that is at the log end offset. It is later than any time, so `min(now)` starts a stall.
+const NOT_BEHIND: SimTime = SimTime::MAX;
+
+#[derive(Clone, Debug)]
+pub(super) struct Stalls {
+    /// By partition and slot of the leader: the time since which its high watermark has been below its log end
+    /// offset without advancing. [`NOT_BEHIND`] if it is not below.
+    behind_since: Vec<[SimTime; REPLICAS_MAX]>,
+    /// A longer period can explain an outage, so the summary lists it.
+    listed_above_ns: u64,
+}
+
+impl Stalls {
+    pub(super) fn new(partitions: usize, outage_threshold: SimDuration) -> Self {
+        Stalls {
+            behind_since: vec![[NOT_BEHIND; REPLICAS_MAX]; partitions],
+            listed_above_ns: outage_threshold.as_nanos() / 2,
+        }
+    }
+
+    /// Starts to time a leader's high watermark that is below its log end offset, unless it already was.
+    #[inline(always)]
+    pub(super) fn begin(&mut self, partition: PartitionIndex, slot: ReplicaSlot, now: SimTime) {
+        let since = &mut self.behind_since[partition][slot];
+        *since = now.min(*since);
+    }
+
+    /// Ends the period of a leader's high watermark, if it has one. Another one begins if it `is_behind`.
+    #[inline(always)]
+    pub(super) fn restart(
+        &mut self,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        is_behind: bool,
+        totals: &mut RunSummary,
+        now: SimTime,
+    ) {
+        let next = if is_behind { now } else { NOT_BEHIND };
+        let since = std::mem::replace(&mut self.behind_since[partition][slot], next);
+        self.count(partition, slot, since, totals, now);
+    }
+
+    /// Counts the open periods as if they ended `now`.
+    pub(super) fn add_open(&self, totals: &mut RunSummary, now: SimTime) {
+        for (partition, slots) in PartitionIndex::enumerate(&self.behind_since) {
+            for (slot, &since) in slots.iter().enumerate() {
+                if since != NOT_BEHIND {
+                    totals.has_open_hw_stall |= now - since > HW_STALL_THRESHOLD;
+                    self.count(partition, slot, since, totals, now);
+                }
+            }
+        }
+    }
+
+    #[inline]
+    fn count(
+        &self,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        since: SimTime,
+        totals: &mut RunSummary,
+        now: SimTime,
+    ) {
+        // A difference of times is never negative, so this is 0 for `NOT_BEHIND`.
+        let length = (now - since).as_nanos();
+        totals.hw_pause_max_ns = totals.hw_pause_max_ns.max(length);
+        if length > HW_STALL_THRESHOLD.as_nanos() {
+            totals.hw_stalls += 1;
+        }
+
+        if length > self.listed_above_ns && totals.hw_pauses.len() < HwPause::LISTED_MAX {
+            totals.hw_pauses.push(HwPause {
+                partition,
+                slot,
+                time: since..now,
+            });
+        }
+    }
+}
