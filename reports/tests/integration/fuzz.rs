@@ -1,4 +1,4 @@
-//! Searches with random scenarios. `cli/tests/integration/fuzz.rs` tests the command.
+//! Searches with random scenarios. `cli/tests/integration/search/fuzz.rs` tests the command.
 
 use std::time::Duration;
 

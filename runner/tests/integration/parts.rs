@@ -1,4 +1,4 @@
-//! Threads, interrupts and errors at exact moments. `cli/tests/integration/parts.rs` tests the commands.
+//! Threads, interrupts and errors at exact moments. `cli/tests/integration/search/parts.rs` tests the commands.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

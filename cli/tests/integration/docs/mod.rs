@@ -1,0 +1,10 @@
+//! The pages agree with the program and with the stored runs.
+
+mod findings;
+mod kafka_19996;
+mod links;
+mod method;
+mod page;
+mod readme;
+mod testing_guide;
+mod tour;

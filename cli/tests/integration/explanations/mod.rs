@@ -1,0 +1,7 @@
+//! The reasons, causes, stories and advice that come with a result.
+
+mod advice;
+mod causes;
+mod outage_reasons;
+mod reasons;
+mod stories;

@@ -1,0 +1,10 @@
+//! The files and options that users give: scenarios, settings and logs.
+
+mod harmful_edits;
+mod hostile;
+mod inputs;
+mod logs;
+mod overrides;
+mod public_files;
+mod settings;
+mod users_file;

@@ -1,0 +1,13 @@
+//! What the commands print and write.
+
+mod ci;
+pub(crate) mod default_output;
+mod figures;
+mod folders;
+mod json_documents;
+mod paths;
+mod progress;
+mod report;
+mod results;
+mod same_bytes;
+mod settled_output;
