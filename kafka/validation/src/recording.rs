@@ -108,7 +108,7 @@ pub struct Observed {
     pub events: Option<Vec<(i64, RecordedEvent)>>,
     /// The results that do not follow from `events`.
     pub values: ResultValues,
-    /// The names of the rows for which an older recorder did not keep the events.
+    /// The names of the rows that this run has not measured.
     pub unrecorded: Vec<String>,
 }
 

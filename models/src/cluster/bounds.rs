@@ -352,7 +352,9 @@ impl Bounds {
             min_isr_changes,
             disk_losses,
             proposal_timeouts,
-            ..ClusterOptions::default()
+            searches: Vec::new(),
+            all: false,
+            steps: Vec::new(),
         }
     }
 }

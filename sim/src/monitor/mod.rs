@@ -5,7 +5,7 @@
 //! | part | task | reads |
 //! |---|---|---|
 //! | [`Tracker`] | keeps the state of partitions, brokers and readers, and translates events | a [`View`] |
-//! | [`Stats`] | counts, and times open periods | the tracker |
+//! | [`Stats`] | counts, and times open periods | the tracker, a [`View`], and the lags of two checkers |
 //! | [`Checks`] | one checker for each group of properties, with its own state | the tracker |
 //!
 //! The event loop reads only [`Monitor::tracker`], and the results in `results.rs`. The other two parts get a shared

@@ -74,7 +74,7 @@ pub(super) fn run(
     }
     collector.measured.copies_duplicated = summary.history.mirrors.duplicated;
     let mut values = collector.measured.values(spec, &summary.history);
-    // Only older recorders measured these.
+    // Most recordings have not measured these.
     values.insert("records_truncated".into(), summary.records_truncated.into());
     for (broker, records) in collector.records_by_broker {
         values.insert(format!("records_written_by_{broker}"), records.into());
