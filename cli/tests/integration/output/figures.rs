@@ -131,9 +131,9 @@ fn the_lists_of_kafkas_tool_cover_every_moved_partition() {
         follower.replication.throttled.replicas = \"0:3,1:3\", and the topic clicks \
         leader.replication.throttled.replicas = \"0:2\" and follower.replication.throttled.replicas = \"0:3\"";
 
-    // No list of leaders has broker 1, which leads orders-1. The followers are all listed, but have no rate.
+    // No list of leaders has broker 2 for orders-1, which it leads. The followers are all listed, but have no rate.
     let followers = "--set topic.orders.follower.replication.throttled.replicas=0:3,1:3";
-    for leaders in ["0:1,0:2", "0:1,0:2,1:2", "0:1,0:2,1:3"] {
+    for leaders in ["0:1,0:2", "0:1,0:2,1:1", "0:1,0:2,1:3"] {
         let list = format!("--set topic.orders.leader.replication.throttled.replicas={leaders}");
         run(&format!("{replay} {list} {followers}"))
             .code(3)
