@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use isrlab_scenarios::{Simplification, file};
 use isrlab_sim::spec::{
-    self, BrokerFault, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, LinkSet, Node,
+    self, BrokerFault, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, Impairment, LinkSet,
+    Node,
 };
 use isrlab_sim::summary::RunSummary;
 use itertools::Itertools;
@@ -35,6 +36,15 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
             Simplification::MetadataLoss,
             "the loss of the cluster's metadata",
             "A majority of the voters lost their disks, so a real cluster can forget its topics.",
+            None,
+        ));
+    }
+
+    if faults().any(|fault| slows_quorum(spec, &fault.effect)) {
+        seen.push(observation(
+            Simplification::SlowVoter,
+            "the effect of a slow disk or link on the voters",
+            "The delay reaches controller.quorum.fetch.timeout.ms, so real voters can lose their active controller.",
             None,
         ));
     }
@@ -153,6 +163,36 @@ fn fails_controller_during(fault: &FaultSpec, outage: &FaultSpec) -> bool {
     matches!(fault.effect, FaultEffect::Controller(..))
         && !ends_before(fault, outage)
         && !ends_before(outage, fault)
+}
+
+/// Whether an `effect` delays the active voter, or so many voters that the others are no majority, by their timeout.
+fn slows_quorum(spec: &ClusterSpec, effect: &FaultEffect) -> bool {
+    let quorum = &spec.quorum;
+    let timeout = spec.replication.quorum_fetch_timeout;
+    let is_slow = |node: &Node| match effect {
+        FaultEffect::Brokers(target, BrokerFault::DiskDelay { extra, .. }) => {
+            *extra >= timeout && matches!(node, Node::Broker(id) if target.ids().contains(id))
+        }
+        // A fetch and its response are both delayed.
+        FaultEffect::Links {
+            links: links @ (LinkSet::Between { .. } | LinkSet::OfBrokers(_)),
+            how: Impairment::Delay(extra),
+            ..
+        } => {
+            let is_fast = |_, other: &Node| {
+                let delayed = links.directions([node, other]).into_iter();
+                let count = delayed.filter(|&is_delayed| is_delayed).count();
+                other == node || *extra * (count as u64) < timeout
+            };
+            !quorum.has_majority(is_fast)
+        }
+        _ => false,
+    };
+
+    let mut voters = quorum.voters.iter().enumerate();
+    let may_be_active = |index| quorum.first_active.is_none_or(|active| active == index);
+    voters.any(|(index, voter)| may_be_active(index) && is_slow(&voter.node))
+        || (!quorum.voters.is_empty() && !quorum.has_majority(|_, node| !is_slow(node)))
 }
 
 /// Whether a broker stops responding to another, without closing their connection.

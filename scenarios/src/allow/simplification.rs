@@ -12,6 +12,8 @@ pub enum Simplification {
     ControllerLoss,
     /// A majority of the voters lose their disks.
     MetadataLoss,
+    /// A disk or a link delays the voters by more than their timeout.
+    SlowVoter,
     /// Before Kafka 1.1, a follower waits for its fetch from a silent leader (KAFKA-6051).
     FetcherWait,
     /// `kafka-reassign-partitions` throttles other replicas than the scenario does.

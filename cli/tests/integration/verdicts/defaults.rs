@@ -223,3 +223,12 @@ fn the_end_of_the_budget_is_named_and_is_not_incomplete() {
         .unwrap();
     assert!((2..20).contains(&seeds), "{seeds}");
 }
+
+#[test]
+fn a_voter_that_is_slower_than_the_quorums_timeout_is_not_simulated() {
+    replay("slow-voter.toml")
+        .code(3)
+        .out_has("not-simulated.slow-voter");
+    replay_edited("slow-voter.toml", "active = 1", "active = 2").code(0);
+    replay_edited("slow-voter.toml", "\"3s\"", "\"100ms\"").code(0);
+}
