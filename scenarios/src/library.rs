@@ -55,6 +55,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "power-loss",
             "unclean-election",
             "controller-paused",
+            "old-controller",
             "slow-leader",
             "acks-one-loses",
             "kip-966-last-replica",

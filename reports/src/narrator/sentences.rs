@@ -281,6 +281,11 @@ impl<'a> Narrator<'a> {
             Change::FaultEnded { fault } => self.fault_ended(at, fault),
             Change::Broker(change) => self.broker(at, change),
             Change::Controller { state, ref voter } => self.quorum(at, state, voter),
+            Change::OldController {
+                broker,
+                ref voter,
+                waits,
+            } => self.old_controller(at, broker, voter, waits),
             Change::Election(ref election) => self.election(at, election),
             Change::Isr(ref change) => self.isr_change(at, change),
             Change::Elr {
@@ -392,6 +397,20 @@ impl<'a> Narrator<'a> {
             ),
         };
         self.add(at, Major, text).by([Controller]).tone(tone);
+    }
+
+    /// Adds a step when a leader's ISR change begins or ceases to wait for a voter that is no longer active.
+    fn old_controller(&mut self, at: SimTime, broker: i32, voter: &str, waits: bool) {
+        let (text, tone) = if waits {
+            let text = format!(
+                "broker {broker} sends an ISR change to the old controller, {voter}, and gets no response"
+            );
+            (text, Tone::Bad)
+        } else {
+            let text = format!("broker {broker} stops waiting for the old controller, {voter}");
+            (text, Tone::Neutral)
+        };
+        self.add(at, Major, text).by([Broker(broker)]).tone(tone);
     }
 
     fn election(&mut self, at: SimTime, election: &'a LeaderChange) {

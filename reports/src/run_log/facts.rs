@@ -1,6 +1,6 @@
 //! The facts of a finished run that the rules in `reasons.rs` read. Times are nanoseconds.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
 use std::ops::Range;
 
@@ -32,6 +32,8 @@ pub(super) struct RunFacts<'a> {
     pub fencings: Vec<(i32, Range<u64>)>,
     /// The start and the end of each period without an active controller, and why there was none.
     pub quorum_outages: Vec<((u64, u64), QuorumState)>,
+    /// The periods in which a leader's ISR changes waited for an old controller, with the leader's id.
+    pub old_controller_waits: Vec<(i32, Range<u64>)>,
     /// The topics with records that no follower can fetch.
     pub oversized_topics: BTreeSet<String>,
     bursts: HashMap<PartitionIndex, Vec<&'a ErrorBurst>>,
@@ -68,6 +70,7 @@ impl<'a> RunFacts<'a> {
             events: log.broker_events(),
             fencings: log.fencings_of_running_brokers(),
             quorum_outages: log.quorum_outages(u64::MAX),
+            old_controller_waits: log.old_controller_waits(),
             oversized_topics: oversized_topics(spec, summary),
             bursts: log.bursts.iter().into_group_map_by(|burst| burst.partition),
             stalls: stalls_by(&summary.hw_pauses, |pause| pause.partition),
@@ -325,6 +328,25 @@ impl RunLog {
             }
         }
         fencings
+    }
+
+    /// Returns the periods in which a leader's ISR changes waited for an old controller, with the leader's id.
+    fn old_controller_waits(&self) -> Vec<(i32, Range<u64>)> {
+        let mut open = BTreeMap::new();
+        let mut periods = Vec::new();
+        for (at, change) in &self.changes {
+            let Change::OldController { broker, waits, .. } = *change else {
+                continue;
+            };
+            if waits {
+                open.insert(broker, at.as_nanos());
+            } else if let Some(from_ns) = open.remove(&broker) {
+                periods.push((broker, from_ns..at.as_nanos()));
+            }
+        }
+        let unfinished = open.into_iter();
+        periods.extend(unfinished.map(|(broker, from_ns)| (broker, from_ns..u64::MAX)));
+        periods
     }
 
     /// Returns the periods up to `end_ns` in which the voters had no active controller, in nanoseconds.

@@ -277,9 +277,10 @@ fn oversized_batches(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
 }
 
 /// Blames a missing controller for the time in which the partition needed an election or an ISR change. The quorum had
-/// no majority or no active controller, or an injected fault affected the controller.
+/// no majority or no active controller, the leader waited for an old one, or an injected fault affected the controller.
 ///
-/// That time counts only if a controller could have ended the wait.
+/// That time counts only if a controller could have ended the wait. But a lost majority always counts, because the
+/// partition cannot even get a leader without one.
 fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     // A controller replaces a silent broker only after a timeout.
     let settings = &facts.run.spec.replication;
@@ -296,14 +297,24 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
         LeaderCutOff | LeaderSlow | ProducersRetransmit => false,
     };
     let too_few = facts.too_few_replicas(&analysis.impact.time);
-    let blocked = analysis.blocked_by(needs_controller).without(&too_few);
+    let needed = analysis.blocked_by(needs_controller);
+    let blocked = needed.without(&too_few);
 
     for &((from, until), state) in &facts.run.quorum_outages {
-        let reason = match state {
-            QuorumState::NoMajority => Reason::NoMajority,
-            _ => Reason::ControllerLost,
+        let (reason, periods) = match state {
+            QuorumState::NoMajority => (Reason::NoMajority, &needed),
+            _ => (Reason::ControllerLost, &blocked),
         };
-        analysis.share(reason, &blocked.within(&(from..until)));
+        analysis.share(reason, &periods.within(&(from..until)));
+    }
+
+    for (broker, time) in &facts.run.old_controller_waits {
+        let (_, leader) = facts
+            .history
+            .leadership_at(time.start.max(analysis.impact.time.start));
+        if leader == Some(*broker) {
+            analysis.share(Reason::OldController(*broker), &blocked.within(time));
+        }
     }
 
     for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {

@@ -26,6 +26,8 @@ struct Seen {
     states: Vec<QuorumState>,
     active: Vec<(u64, String)>,
     fenced: Vec<(u64, i32)>,
+    /// The starts and the ends of the waits for an old controller.
+    waits: Vec<u64>,
 }
 
 impl Observer for Seen {
@@ -39,6 +41,7 @@ impl Observer for Seen {
             Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Fenced => {
                 self.fenced.push((at.as_millis(), change.broker));
             }
+            Event::Change(Change::OldController { .. }) => self.waits.push(at.as_millis()),
             _ => {}
         }
     }
@@ -105,6 +108,83 @@ fn only_the_active_voter_and_the_majority_matter() {
 fn a_cut_fences_the_brokers_that_do_not_reach_the_active_voter() {
     let seen = run(COMBINED, "'partition', from = [1, 2], for = '20s'", 1);
     assert!(matches!(seen.fenced[..], [(_, 3)]), "{seen:?}");
+}
+
+#[test]
+fn without_pre_vote_one_lost_link_deposes_the_controller_and_fences_nobody() {
+    let cut = "'partition', from = 1, to = 3, for = '20s'";
+    for seed in 1..=5 {
+        let old = run(&format!("{COMBINED}\ncompare = 'kafka-3.9'"), cut, seed);
+        assert!(
+            matches!(&old.active[..], [_, (13_000..16_300, voter)] if voter == "broker 2"),
+            "{old:?}"
+        );
+        assert_eq!(old.fenced, []);
+    }
+
+    let new = run(COMBINED, cut, 1);
+    assert_eq!(new.states, [Active]);
+    assert!(matches!(new.fenced[..], [(_, 3)]), "{new:?}");
+}
+
+#[test]
+fn without_pre_vote_a_voter_forces_an_election_when_it_returns() {
+    let keys = format!("{COMBINED}\ncompare = 'kafka-3.9'");
+    for (fault, states) in [
+        (
+            "'pause', broker = 3, for = '5s'",
+            &[Active, Lost, Active][..],
+        ),
+        ("'partition', from = 3, for = '5s'", &[Active, Lost, Active]),
+        ("'pause', broker = 3, for = '1s'", &[Active]),
+        ("'crash', broker = 3, restart.after = '5s'", &[Active]),
+        // It has missed the election of its successor, so its epoch is too low.
+        ("'pause', broker = 1, for = '20s'", &[Active, Lost, Active]),
+    ] {
+        assert_eq!(run(&keys, fault, 1).states, states, "{fault}");
+    }
+}
+
+/// Loses the active voter at 10 s. Broker 4 pauses later, and its leader proposes to add it again at 42 s.
+/// Returns how many seconds that proposal waited for the old voter.
+fn wait_for_old_controller(keys: &str, loss: &str, earlier_fault: &str) -> Option<u64> {
+    let text = format!(
+        "title = 'T'\nduration = '80s'\nbrokers = 4\n{COMBINED}\n{keys}
+        topic = [{{ name = 'a', replicas = [2, 4] }}]
+        fault = [{earlier_fault}
+            {{ name = 'loss', at = '10s', kind = {loss} }},
+            {{ name = 'gc', kind = 'pause', broker = 4, at = '30s', for = '12s' }},
+        ]"
+    );
+    let mut seen = Seen::default();
+    simulate(&spec(&text), 1, &mut seen);
+    match seen.waits[..] {
+        [] => None,
+        [start, end] => Some((end - start + 500) / 1_000),
+        _ => panic!("{seen:?}"),
+    }
+}
+
+#[test]
+fn an_isr_change_waits_only_for_a_silent_old_controller() {
+    let hang = "'pause', broker = 1, for = '100s'";
+    let cut = "'partition', from = 1, for = '100s'";
+    let shorter = "settings = { controller.socket.timeout.ms = 5000 }";
+    for (keys, loss, seconds) in [
+        ("", hang, Some(30)),
+        (shorter, hang, Some(5)),
+        ("", "'pause', broker = 1, for = '40s'", Some(8)),
+        ("", "'pause', broker = 1, for = '20s'", None),
+        ("", "'crash', broker = 1", None),
+        ("", cut, Some(10)),
+        ("", "'power-loss', broker = 1", Some(10)),
+    ] {
+        assert_eq!(wait_for_old_controller(keys, loss, ""), seconds, "{loss}");
+    }
+
+    // After an earlier ISR change, the connection is open, so its setup cannot time out.
+    let removal = "{ name = 'early', kind = 'session-expiry', broker = 4, at = '1s' },";
+    assert_eq!(wait_for_old_controller("", cut, removal), Some(30));
 }
 
 #[test]

@@ -131,6 +131,15 @@ pub enum Change {
         /// The voter that is active, or was so last, such as `broker 1`.
         voter: String,
     },
+    /// The ISR changes of the leader `broker` begin or cease to wait for a silent voter that is no longer active.
+    OldController {
+        /// The leader's `broker.id`.
+        broker: i32,
+        /// The voter whose address it has kept, such as `broker 1`.
+        voter: String,
+        /// True if the wait begins, false if it ends.
+        waits: bool,
+    },
     /// A fault begins. In events.csv, `fault` is its name.
     #[serde(rename = "fault")]
     FaultStarted {

@@ -6,6 +6,7 @@
 //! [`Cluster::new`] creates the partitions, the controller, the brokers and most clients. [`Cluster::start`] then
 //! adds the consumers, connects the nodes and schedules their first events.
 
+use super::addresses::Addresses;
 use super::fault::Fault;
 use super::quorum::Quorum;
 use super::route::context;
@@ -103,6 +104,7 @@ impl Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),
             quorum: Quorum::new(&spec.quorum, &streams),
+            addresses: Addresses::default(),
             mirrors,
             share_groups: Vec::new(),
             config,

@@ -19,6 +19,7 @@
 //! - An *invariant* is a condition that the user has written, and that the monitor checks.
 
 mod actions;
+mod addresses;
 mod build;
 mod fault;
 mod lag;
@@ -34,6 +35,7 @@ mod totals;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::addresses::Addresses;
 use self::fault::{Fault, Stall};
 use self::operator::Operator;
 use self::quorum::Quorum;
@@ -67,6 +69,8 @@ pub(crate) struct Cluster {
     controller: ControllerNode,
     /// Decides which KRaft voter is the active controller.
     quorum: Quorum,
+    /// The voters to which the brokers send their requests.
+    addresses: Addresses,
     producers: Vec<ProducerApplication>,
     consumers: Vec<Consumer>,
     /// The tasks of all mirrors. Each drives one of the consumers and one of the producers.

@@ -7,13 +7,17 @@
 //!
 //! For example, the active voter is cut off. The quorum is [`Phase::Silent`] until the other voters time out,
 //! then [`Phase::Electing`], and then [`Phase::Active`] with a random candidate.
+//!
+//! Before Kafka 4.0 there is no pre-vote (KIP-996). A voter whose fetches have timed out raises its epoch, although it
+//! cannot win. That deposes the active voter as soon as the voter reaches it, or one of its followers.
 
 use super::Cluster;
 use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
 use crate::event::{Change, Evidence, Observer, QuorumState};
-use crate::hardware::network::Envelope;
+use crate::hardware::network::{Envelope, Silence};
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::{BrokerFault, FaultEffect, FaultSpec, Node, QuorumSpec, Stop};
+use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::{ConnectionId, ControllerStop};
 
 /// The longest time between two responses to a voter (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
@@ -42,6 +46,18 @@ struct Process {
     paused_until: SimTime,
     /// The previous process ended with a controlled shutdown.
     was_shut_down: bool,
+    /// Its machine has lost power, and so does not refuse connections until it is ready again.
+    has_lost_power: bool,
+}
+
+/// Whether a voter follows the active one. That matters only without pre-vote.
+#[derive(Clone, Copy, PartialEq)]
+enum Following {
+    Fetches,
+    /// It gets no responses, and raises its epoch at this time.
+    TimesOut(SimTime),
+    /// It was paused during the last election. Its next epoch is then too low to depose the winner.
+    MissedElection,
 }
 
 /// The state of the KRaft voters.
@@ -52,6 +68,7 @@ pub(super) struct Quorum {
     active: usize,
     /// The process of each voter. Voters that are brokers do not use their entry.
     dedicated: Vec<Process>,
+    following: Vec<Following>,
     /// Whether each voter has lost its disk, and has not reached an active controller since.
     has_empty_disk: Vec<bool>,
     /// Whether that was ever true of a majority. The simulated controller keeps its metadata even then.
@@ -69,6 +86,7 @@ impl Quorum {
             phase: Phase::Active,
             active: spec.first_active.unwrap_or(drawn),
             dedicated: vec![Process::default(); spec.voters.len()],
+            following: vec![Following::Fetches; spec.voters.len()],
             has_empty_disk: vec![false; spec.voters.len()],
             has_lost_metadata: false,
             reported: None,
@@ -81,6 +99,16 @@ impl Quorum {
         self.phase == Phase::Active
     }
 
+    /// Returns the index of the active voter, if there is one.
+    pub(super) fn active_voter(&self) -> Option<usize> {
+        self.has_active().then_some(self.active)
+    }
+
+    /// Returns the index of the voter that is active, or was so last.
+    pub(super) fn latest_active(&self) -> usize {
+        self.active
+    }
+
     /// Records that a node has lost its disk. That matters only if it is a voter.
     pub(super) fn on_disk_loss(&mut self, spec: &QuorumSpec, node: &Node) {
         if let Some(voter) = spec.voters.iter().position(|voter| voter.node == *node) {
@@ -91,6 +119,18 @@ impl Quorum {
 
     pub(super) fn lacks_majority(&self) -> bool {
         self.reported == Some(QuorumState::NoMajority)
+    }
+}
+
+/// Draws the length of an election in which the voters time out together. On Kafka 4.4.0, half of the first votes
+/// were split, and repeated after up to twice the `timeout`.
+fn election_time(timeout: SimDuration, random: &mut RandomStream) -> SimDuration {
+    let retry_time = timeout + random.duration_up_to(timeout);
+    let is_split = random.below(2) == 1;
+    if is_split {
+        retry_time + ELECTION_TIME
+    } else {
+        ELECTION_TIME
     }
 }
 
@@ -109,6 +149,10 @@ impl Cluster {
             self.environment.network.move_controller(&active.node);
             let scheduler = &mut self.environment.scheduler;
             scheduler.schedule(SimTime::ZERO, Scheduled::CheckQuorum);
+            for (index, broker) in (0..).map(BrokerIndex).zip(&self.brokers) {
+                let voter = self.quorum.active_voter();
+                self.addresses.open(index, broker.incarnation(), voter);
+            }
         }
     }
 
@@ -155,6 +199,7 @@ impl Cluster {
                         ready_at: ready_at.unwrap_or(SimTime::MAX),
                         paused_until: now,
                         was_shut_down: how == Stop::Shutdown,
+                        has_lost_power: matches!(how, Stop::PowerLoss(_)),
                     };
                     if how == Stop::DiskLoss {
                         self.quorum.on_disk_loss(&self.spec.quorum, &voter.node);
@@ -195,19 +240,80 @@ impl Cluster {
             },
             // Only a controlled shutdown flushes all logs.
             was_shut_down: !broker.may_be_unflushed(),
+            has_lost_power: machine.is_powered_off(),
         }
+    }
+
+    /// Whether a voter has started, and is not paused.
+    fn voter_runs(&self, voter: usize) -> bool {
+        let process = self.voter_process(voter);
+        process.ready_at.max(process.paused_until) <= self.now()
+    }
+
+    /// Whether two voters run, and no network partition separates them. A running voter reaches itself.
+    fn voter_reaches(&self, one: usize, other: usize) -> bool {
+        let voters = &self.spec.quorum.voters;
+        let network = &self.environment.network;
+        self.voter_runs(one)
+            && self.voter_runs(other)
+            && !network.separates(&voters[one].node, &voters[other].node)
     }
 
     fn is_candidate(&self, voter: usize) -> bool {
         let quorum = &self.spec.quorum;
+        quorum.has_majority(|other, _| self.voter_reaches(voter, other))
+    }
+
+    /// Returns how a `voter` fails to respond to a `broker`; `None` if it responds, or refuses the connection.
+    pub(super) fn silence(&self, broker: BrokerIndex, voter: usize) -> Option<Silence> {
+        let own = Node::Broker(self.spec.brokers[broker].id);
         let network = &self.environment.network;
-        let runs = |voter| {
-            let process = self.voter_process(voter);
-            process.ready_at.max(process.paused_until) <= self.now()
+        let cut = network.silence_between(&own, &self.spec.quorum.voters[voter].node);
+
+        let process = self.voter_process(voter);
+        let of_process = if self.now() < process.ready_at {
+            process.has_lost_power.then_some(Silence::DropsPackets)
+        } else {
+            (self.now() < process.paused_until).then_some(Silence::Stalls)
         };
-        let own = &quorum.voters[voter].node;
-        runs(voter)
-            && quorum.has_majority(|other, node| runs(other) && !network.separates(own, node))
+        cut.max(of_process)
+    }
+
+    /// Starts or stops each voter's timeout for its fetches from the active voter.
+    fn track_fetches(&mut self) {
+        let now = self.now();
+        for voter in 0..self.quorum.following.len() {
+            let has_started = self.voter_process(voter).ready_at <= now;
+            let next = match self.quorum.following[voter] {
+                _ if !has_started => Following::Fetches,
+                Following::TimesOut(at) if at <= now => continue,
+                _ if self.voter_reaches(voter, self.quorum.active) => Following::Fetches,
+                Following::TimesOut(_) => continue,
+                Following::MissedElection if !self.voter_runs(voter) => continue,
+                Following::Fetches | Following::MissedElection => {
+                    let at = now + self.spec.replication.quorum_fetch_timeout;
+                    let scheduler = &mut self.environment.scheduler;
+                    scheduler.schedule(at, Scheduled::CheckQuorum);
+                    Following::TimesOut(at)
+                }
+            };
+            self.quorum.following[voter] = next;
+        }
+    }
+
+    fn has_raised_epoch(&self, voter: usize) -> bool {
+        matches!(self.quorum.following[voter], Following::TimesOut(at) if at <= self.now())
+    }
+
+    /// Whether a voter with a raised epoch reaches the active voter, or one of its followers.
+    fn is_deposed(&self) -> bool {
+        let voters = || 0..self.quorum.following.len();
+        let mut raised = voters().filter(|&voter| self.has_raised_epoch(voter));
+        raised.any(|voter| {
+            voters().any(|other| {
+                self.voter_reaches(voter, other) && self.voter_reaches(other, self.quorum.active)
+            })
+        })
     }
 
     /// Stops, moves or starts the controller. Call it whenever a voter or the network has changed.
@@ -231,6 +337,7 @@ impl Cluster {
 
             match next {
                 Phase::Active => {
+                    self.addresses.on_active(self.quorum.active);
                     self.report_quorum(&candidates, observer);
                     self.start_controller(observer);
                 }
@@ -243,6 +350,7 @@ impl Cluster {
         }
 
         self.report_quorum(&candidates, observer);
+        self.check_addresses(observer);
 
         // A running voter copies the metadata from the active one.
         if self.quorum.has_active() {
@@ -256,13 +364,23 @@ impl Cluster {
     fn next_phase(&mut self, candidates: &[usize]) -> Option<Phase> {
         use Phase::*;
         let now = self.now();
-        let settings = &self.spec.replication;
         let process = self.voter_process(self.quorum.active);
         let has_stopped = now < process.ready_at;
         let can_continue = candidates.contains(&self.quorum.active);
+        if self.quorum.has_active() && can_continue && !self.spec.profile.has_pre_vote {
+            self.track_fetches();
+        }
+        let is_deposed = self.is_deposed();
+        let settings = &self.spec.replication;
         let random = &mut self.quorum.random;
 
         match self.quorum.phase {
+            // The voter with the raised epoch lacks records, and so loses. The others stand after their own timeout.
+            Active if can_continue && is_deposed => {
+                let timeout = settings.quorum_election_timeout;
+                let first_vote = timeout + random.duration_up_to(timeout);
+                Some(Electing(now + first_vote + election_time(timeout, random)))
+            }
             Active if can_continue => None,
             // It resigns after its broker has shut down (`KafkaRaftServer.shutdown`).
             Active if has_stopped && process.was_shut_down => Some(Electing(now + ELECTION_TIME)),
@@ -272,16 +390,8 @@ impl Cluster {
                 Some(Silent(now + (timeout - since_response)))
             }
             Silent(until) if has_stopped || until <= now => {
-                // The voters time out together. On Kafka 4.4.0, half of the first votes were split.
                 let timeout = settings.quorum_election_timeout;
-                let retry_time = timeout + random.duration_up_to(timeout);
-                let is_split = random.below(2) == 1;
-                let second_vote = if is_split {
-                    retry_time
-                } else {
-                    SimDuration::ZERO
-                };
-                Some(Electing(until + second_vote + ELECTION_TIME))
+                Some(Electing(until + election_time(timeout, random)))
             }
             Silent(_) => can_continue.then_some(Active),
             Electing(_) if candidates.is_empty() => Some(NoCandidate),
@@ -294,20 +404,51 @@ impl Cluster {
         }
     }
 
+    /// Returns the candidates that can win an election and stay active.
+    fn likely_winners(&self, candidates: &[usize]) -> Vec<usize> {
+        if self.spec.profile.has_pre_vote {
+            return candidates.to_vec();
+        }
+
+        // A voter that has not fetched lacks records. A winner that some voter cannot reach is soon deposed again.
+        let rank = |voter| {
+            let voters = 0..self.quorum.following.len();
+            let reached = voters.filter(|&other| self.voter_reaches(voter, other));
+            (!self.has_raised_epoch(voter), reached.count())
+        };
+        let best = candidates.iter().map(|&voter| rank(voter)).max();
+        let mut winners = candidates.to_vec();
+        winners.retain(|&voter| Some(rank(voter)) == best);
+        winners
+    }
+
     /// Moves the controller to a random candidate.
     fn elect_voter(&mut self, candidates: &[usize], observer: &mut dyn Observer) {
-        let drawn = self.quorum.random.below(candidates.len() as u64) as usize;
-        self.quorum.active = candidates[drawn];
-        let winner = &self.spec.quorum.voters[self.quorum.active].node;
-        let now = self.now();
-        let network = &mut self.environment.network;
-        network.move_controller(winner);
+        let winners = self.likely_winners(candidates);
+        let drawn = self.quorum.random.below(winners.len() as u64) as usize;
+        let winner = winners[drawn];
+        self.quorum.active = winner;
+        for voter in 0..self.quorum.following.len() {
+            self.quorum.following[voter] = if self.voter_runs(voter) {
+                Following::Fetches
+            } else {
+                Following::MissedElection
+            };
+        }
 
-        // The requests of brokers that cannot reach the winner go back into the network.
-        let cut_off = self.controller.replace(|broker| {
-            network.separates(&Node::Broker(self.spec.brokers[broker].id), winner)
-        });
-        for (broker, message) in cut_off {
+        let now = self.now();
+        let node = &self.spec.quorum.voters[winner].node;
+        self.environment.network.move_controller(node);
+
+        // A queued request goes back into the network if it cannot reach the winner, or still waits for another voter.
+        let mut resent = Vec::new();
+        for (broker, request) in self.controller.queued_requests() {
+            let own = Node::Broker(self.spec.brokers[*broker].id);
+            let addressed = self.addresses.voter_for(*broker, request);
+            let waits = addressed.is_some_and(|voter| self.silence(*broker, voter).is_some());
+            resent.push(waits || self.environment.network.separates(&own, node));
+        }
+        for (broker, message) in self.controller.replace(&resent) {
             let envelope = Envelope::request(ConnectionId::to_controller(broker), message);
             self.environment.send(envelope, now, observer);
         }

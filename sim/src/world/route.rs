@@ -109,10 +109,16 @@ impl Cluster {
         let mut take = || network.take(id);
         match peer {
             Peer::Controller if is_request => {
-                let message = take();
-                self.controller(observer, |node, cx| {
-                    node.on_message(link_broker, message, cx)
-                })
+                let mut request = Some(take());
+                if !self.spec.quorum.voters.is_empty() {
+                    request =
+                        request.and_then(|sent| self.address_request(link_broker, sent, observer));
+                }
+                if let Some(message) = request {
+                    self.controller(observer, |node, cx| {
+                        node.on_message(link_broker, message, cx)
+                    })
+                }
             }
             Peer::Producer(index) if !is_request => {
                 let message = take();

@@ -73,3 +73,17 @@ fn no_reason_is_given_if_none_covers_more_than_half() {
     assert!(reasons(&out).is_empty(), "{out}");
     assert!(out.contains("leader paused"), "{out}");
 }
+
+#[test]
+fn a_lost_majority_is_the_reason_although_too_few_replicas_run() {
+    let out = replay("two-voters-killed.toml");
+    let reason = "There was no controller, because the voters had no majority";
+    assert_eq!(reasons(&out), [reason]);
+}
+
+#[test]
+fn the_wait_for_an_old_controller_is_the_reason() {
+    let out = replay("old-controller --profile kafka-4.4");
+    let reason = "The leader on broker 2 waited for the old controller, whose address it had kept";
+    assert_eq!(reasons(&out), [reason]);
+}

@@ -41,6 +41,8 @@ pub(crate) enum Reason {
     SlowFollowerDisk(i32),
     /// The voters had no majority to elect a controller.
     NoMajority,
+    /// The leader with this id sent an ISR change to a silent voter that was no longer active.
+    OldController(i32),
     /// A replica from outside the ISR was elected.
     UncleanElection,
     /// The run's log was cut, so reasons may be missing.
@@ -121,6 +123,12 @@ impl Reason {
             Self::NoMajority => [
                 "no controller without a majority of voters",
                 "there was no controller, because the voters had no majority",
+            ],
+            Self::OldController(id) => [
+                &format!("leader {id} waits for the old controller"),
+                &format!(
+                    "the leader on broker {id} waited for the old controller, whose address it had kept"
+                ),
             ],
             Self::UncleanElection => [
                 "unclean election",

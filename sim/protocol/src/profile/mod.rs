@@ -147,6 +147,8 @@ pub struct Profile {
     /// registration is repeated after the same time (4.0 and later). Earlier brokers wait half a
     /// session timeout for the response, and then back off exponentially.
     pub retries_at_heartbeat_interval: bool,
+    /// A voter asks whether it could win before it raises its epoch (KIP-996, 4.0 and later).
+    pub has_pre_vote: bool,
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
     pub(crate) sends_leader_hints: bool,

@@ -86,6 +86,7 @@ const OLDEST: Profile = Profile {
     retention_keeps_uncommitted: false,
     opens_ports_when_unfenced: false,
     retries_at_heartbeat_interval: false,
+    has_pre_vote: false,
     sends_leader_hints: false,
     defects: Defects::NONE.with(&[
         Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7128, Kafka7164, Kafka7395,
@@ -283,6 +284,7 @@ impl Profile {
                 timestamp_rules = Some(TimestampRules::V4_0);
                 controller = kraft(4, 0);
                 retries_at_heartbeat_interval = true;
+                has_pre_vote = true;
                 share = Some(ShareRules::Kafka40);
                 defects = profile.defects.with(&[Kafka19476, DeletedInFlight, StaleMinIsr, ClearedElr]);
             }

@@ -20,7 +20,7 @@ use std::mem::ManuallyDrop;
 use direction::{Direction, RandomDelay, RandomDelayKind, SocketBuffer, Window};
 use hold::Hold;
 pub(crate) use hold::HoldOutcome;
-pub(crate) use tcp::Channel;
+pub(crate) use tcp::{Channel, Packet};
 use tcp::{ControllerTimeouts, Unacknowledged};
 use transfer::{Host, Route, Transfers};
 
@@ -148,6 +148,15 @@ struct FetcherKey {
     follower: BrokerIndex,
     leader: BrokerIndex,
     number: u32,
+}
+
+/// The way in which a node fails to respond. The later variant has the longer effect.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Silence {
+    /// No packet is lost, so it responds as soon as the fault ends.
+    Stalls,
+    /// It responds only to the next retransmission after the fault.
+    DropsPackets,
 }
 
 /// A network fault that has started and not yet ended.
@@ -684,6 +693,16 @@ impl Network {
     /// Whether a network partition blocks either direction between two nodes.
     pub(crate) fn separates(&self, one: &Node, other: &Node) -> bool {
         self.faults.iter().any(|fault| fault.separates(one, other))
+    }
+
+    /// Returns how the network partitions between two nodes act; `None` if there is none.
+    pub(crate) fn silence_between(&self, one: &Node, other: &Node) -> Option<Silence> {
+        let cuts = self.faults.iter().filter(|cut| cut.separates(one, other));
+        cuts.map(|cut| match cut.how {
+            Impairment::Drop => Silence::DropsPackets,
+            _ => Silence::Stalls,
+        })
+        .max()
     }
 
     /// Points every broker's controller link at `voter`, the new active controller. The faults that cut a broker off

@@ -62,11 +62,29 @@ impl Channel {
 
 /// The kind of a dropped packet, which decides when it is sent again.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Packet {
+pub(crate) enum Packet {
     /// The packet opens a connection.
     Syn,
     /// The packet belongs to an open connection.
     Data,
+}
+
+impl Packet {
+    /// Returns the first time after `now` at which a packet is sent again, if it was dropped at `since` on a link
+    /// without latency, and its sender keeps the connection.
+    pub(crate) fn next_attempt(self, since: SimTime, now: SimTime) -> SimTime {
+        let backoff = Backoff {
+            since,
+            round_trip: SimDuration::ZERO,
+            connects_at: match self {
+                Packet::Syn => since,
+                Packet::Data => SimTime::MAX,
+            },
+            setup_timeout: CONNECT_TIMEOUT,
+            setup_timeout_max: CONNECT_TIMEOUT,
+        };
+        backoff.first_attempt_from(now + SimDuration::from_nanos(1))
+    }
 }
 
 /// When a sender tries again while nothing gets through.
@@ -120,13 +138,6 @@ pub(super) struct Unacknowledged {
     retransmits_at: SimTime,
     /// The messages that wait for the retransmission, in order.
     messages: Vec<MessageId>,
-}
-
-impl Unacknowledged {
-    /// Whether `generation` is a later connection than the one that waits. Generations wrap around.
-    fn is_replaced_by(&self, generation: Generation) -> bool {
-        generation.0.wrapping_sub(self.generation.0) as i16 > 0
-    }
 }
 
 /// The timeouts that replace a silent connection to the controller or to ZooKeeper. Clients and
@@ -256,7 +267,8 @@ impl Network {
             || link.connecting == Some(generation);
 
         // The first affected message of a connection starts its timer.
-        if is_new_session || running_timer.is_none_or(|state| state.is_replaced_by(generation)) {
+        if is_new_session || running_timer.is_none_or(|state| generation.is_after(state.generation))
+        {
             let packet = if is_syn { Packet::Syn } else { Packet::Data };
             let backoff = self.backoff(link, channel, packet, now);
             let retransmits_at = if is_cut {

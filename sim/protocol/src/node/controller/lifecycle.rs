@@ -62,9 +62,9 @@ impl Phase {
 /// A paused controller that does not know yet that a new controller has taken over.
 #[derive(Clone, Debug, Hash)]
 pub(super) enum ReplacedController {
-    /// No broker sends requests to it.
+    /// It has refused their requests, so no broker sends more.
     Abandoned,
-    /// Partition leaders still send AlterPartition requests to it (KAFKA-14154).
+    /// Partition leaders keep its address until an AlterPartition request to it fails.
     Addressed {
         /// The metadata at the time of the replacement.
         state: Box<Controller>,
@@ -112,7 +112,7 @@ impl ControllerNode {
         request: &Body,
         cx: &Context<'_>,
     ) -> Option<&mut Inbox> {
-        // KAFKA-14154: each broker's first AlterPartition request still goes to the replaced controller. The broker's
+        // Each broker's first AlterPartition request still goes to the replaced controller. The broker's
         // second request uses a new connection, so it reaches the new controller.
         if let Some(ReplacedController::Addressed { inbox, .. }) = &mut self.replaced
             && matches!(request, Body::AlterPartition { .. })
@@ -127,38 +127,51 @@ impl ControllerNode {
         }
     }
 
+    /// Returns the requests that wait for a controller, each with its sender, oldest first.
+    pub fn queued_requests(&self) -> &[(BrokerIndex, Message)] {
+        match &self.phase {
+            Phase::Paused { inbox, .. } | Phase::Dead { inbox } => inbox,
+            Phase::Active | Phase::NoBroker => &[],
+        }
+    }
+
     /// Gives up on the paused controller, so that the next [`Self::start`] fails over to a new controller.
     ///
     /// Running brokers resend their queued requests to the new controller
-    /// (`NodeToControllerRequestThread.handleResponse` in Kafka 4.3). Returns the requests of the brokers that cannot
-    /// reach the new controller (`is_cut_off`). The caller must resend these requests.
-    pub fn replace(
-        &mut self,
-        is_cut_off: impl Fn(BrokerIndex) -> bool,
-    ) -> Vec<(BrokerIndex, Message)> {
-        let mut inbox = self.phase.take_inbox();
-        inbox.retain(|(broker, message)| message.generation == self.subscribers[*broker].process);
-        let cut_off = inbox
-            .extract_if(.., |(broker, _)| is_cut_off(*broker))
-            .collect();
+    /// (`NodeToControllerRequestThread.handleResponse` in Kafka 4.3). `is_late` says for each of the
+    /// [`Self::queued_requests`] whether it cannot get there yet. The caller gets those back, and must resend them.
+    pub fn replace(&mut self, is_late: &[bool]) -> Vec<(BrokerIndex, Message)> {
+        let mut inbox = Inbox::new();
+        let mut late = Inbox::new();
+        for ((broker, message), &is_late) in self.phase.take_inbox().into_iter().zip(is_late) {
+            if message.generation == self.subscribers[broker].process {
+                let queue = if is_late { &mut late } else { &mut inbox };
+                queue.push((broker, message));
+            }
+        }
         self.phase = Phase::Dead { inbox };
-        cut_off
+        late
     }
 
     /// Fails over from a paused controller whose ZooKeeper session has expired.
     pub(super) fn replace_expired(&mut self, cx: &mut Context<'_>) {
         // Only the latest replaced controller is kept, so an earlier one must answer now.
         self.refuse_stale_requests(cx);
-        self.replaced = Some(if cx.has(Defect::Kafka14154) {
-            ReplacedController::Addressed {
-                state: Box::new(self.state.clone()),
-                inbox: Inbox::new(),
-            }
-        } else {
-            ReplacedController::Abandoned
+        self.replaced = Some(ReplacedController::Addressed {
+            state: Box::new(self.state.clone()),
+            inbox: Inbox::new(),
         });
 
-        let inbox = self.phase.take_inbox();
+        // An AlterPartition request keeps waiting for the old process. The others go to the new controller.
+        let queued = self.phase.take_inbox();
+        self.phase = Phase::Dead {
+            inbox: Inbox::new(),
+        };
+        let mut inbox = Inbox::new();
+        for (broker, message) in queued {
+            let queue = self.inbox_for(broker, &message.body, cx);
+            queue.unwrap_or(&mut inbox).push((broker, message));
+        }
         self.phase = Phase::Dead { inbox };
         self.start(cx);
     }
@@ -278,10 +291,10 @@ impl ControllerNode {
         }
     }
 
-    /// Lets the replaced controller answer its queued AlterPartition requests from its stale state (KAFKA-14154).
+    /// Lets the replaced controller answer its queued AlterPartition requests from its stale state.
     ///
-    /// It cannot write to ZooKeeper, so every proposal fails: with FENCED_LEADER_EPOCH if the leader epoch differs from
-    /// the stale state, and otherwise with NOT_CONTROLLER.
+    /// It cannot write to ZooKeeper, so every proposal fails with NOT_CONTROLLER. With KAFKA-14154, the error is
+    /// FENCED_LEADER_EPOCH if the leader epoch differs from the stale state.
     fn refuse_stale_requests(&mut self, cx: &mut Context<'_>) {
         let Some(replaced) = &mut self.replaced else {
             return;
@@ -292,11 +305,12 @@ impl ControllerNode {
             return;
         };
 
+        let fences_newer_epochs = cx.has(Defect::Kafka14154);
         let refuse = |proposal: Proposal| {
             let stale_state = state.partition(proposal.partition);
             let is_same_epoch = stale_state
                 .is_some_and(|stale_state| stale_state.leader_epoch == proposal.leader_epoch);
-            let error = if is_same_epoch {
+            let error = if is_same_epoch || !fences_newer_epochs {
                 ControllerError::NotController
             } else {
                 ControllerError::FencedLeaderEpoch
@@ -512,7 +526,7 @@ mod tests {
             let mut cluster = Cluster::new("kafka-4.4", &[]);
             cluster.stop(ControllerStop::Pause);
             cluster.propose();
-            assert_eq!(cluster.node.replace(|_| is_cut_off).len(), returned);
+            assert_eq!(cluster.node.replace(&[is_cut_off]).len(), returned);
 
             cluster.call(ControllerNode::start);
             assert_eq!(cluster.outbox.results.len(), answered);
@@ -537,23 +551,19 @@ mod tests {
         }
     }
 
-    /// KAFKA-14154.
     #[test]
-    fn a_replaced_controller_gets_only_the_first_proposal_after_the_failover() {
-        let mut cluster = Cluster::new("kafka-3.9-zk", &[Defect::Kafka14154]);
+    fn a_replaced_controller_gets_only_the_first_proposal() {
+        let mut cluster = Cluster::new("kafka-3.9-zk", &[]);
         cluster.stop(ControllerStop::Pause);
         cluster.propose();
         cluster.wait_for_session_timeout();
-        assert_eq!(cluster.outbox.results.len(), 1);
-
+        assert_eq!(cluster.outbox.results.len(), 0);
         cluster.propose();
         assert_eq!(cluster.outbox.results.len(), 1);
-        cluster.propose();
-        assert_eq!(cluster.outbox.results.len(), 2);
 
         cluster.call(ControllerNode::resume_replaced);
         assert_eq!(
-            cluster.outbox.results[2..],
+            cluster.outbox.results[1..],
             [Err(ControllerError::NotController)]
         );
         assert!(cluster.node.replaced.is_none());
