@@ -403,6 +403,11 @@ fn forget_sent_metadata(controller: &mut ControllerNode, effects: &[HandlerEffec
 /// The return values of faults are ignored. The search only needs the broker's new state and its effects.
 fn handle(broker: &mut Broker, input: &HandlerInput, cx: &mut Context<'_>) {
     match *input {
+        // With ZooKeeper a refused process exits before it has done anything. Its next start would lead to the same
+        // state, so the model keeps the process, and its next registration stands for that start.
+        HandlerInput::Message(_, ref message)
+            if cx.config.profile.controller.has_zookeeper()
+                && matches!(message.body, Body::RegisterResponse(Err(_))) => {}
         HandlerInput::Message(lane, ref message) => {
             broker.on_message(lane.link(), Message::clone(message), cx)
         }

@@ -150,6 +150,17 @@ impl Timeline {
         }
     }
 
+    /// Moves the latest restart of a broker to now. With ZooKeeper, a start that was refused would leave it down.
+    fn postpone_restart(&mut self, broker: BrokerIndex) {
+        let now = SimDuration::from_millis(self.now_ms);
+        let broker = Some(BrokerRef::Id(number(broker).into()));
+        let mut faults = self.faults.iter_mut().map(|planned| &mut planned.fault);
+        let stop = faults.rfind(|fault| fault.broker == broker && fault.restart_after.is_some());
+        if let Some(stop) = stop {
+            stop.restart_after = Some((now - stop.at.0).into());
+        }
+    }
+
     /// Delays a message until the step that delivers it. The hold starts `offset_ms` after the current step.
     fn hold(&mut self, envelope: &InFlightMessage, offset_ms: u64) {
         let lane = envelope.lane;
@@ -204,6 +215,11 @@ impl Timeline {
                 self.add(MinIsrChange, None, None).min_insync_replicas = Some(value.into())
             }
             ClusterStep::Timer(_, BrokerTimer::Heartbeat(_)) => _ = self.add(Heartbeat, node, None),
+            ClusterStep::Timer(broker, BrokerTimer::Register)
+                if model.bounds.profile.controller.has_zookeeper() =>
+            {
+                self.postpone_restart(broker);
+            }
             ClusterStep::ProposalTimeout(_) => {
                 let settings = &model.handlers.config.settings;
                 self.now_ms += settings.controller_socket_timeout.as_millis();

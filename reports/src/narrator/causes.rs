@@ -36,6 +36,10 @@ pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Opt
             "It could not register within initial.broker.registration.timeout.ms ({})",
             spec.replication.registration_timeout
         )),
+        StartFailed => Some(format!(
+            "ZooKeeper still had the session of its previous process. A restart.after of at least {} avoids that",
+            spec.replication.restart_after_min(&spec.profile)
+        )),
         ShutdownTimedOut => Some("No controller approved its shutdown within five minutes".into()),
         _ => None,
     }

@@ -361,9 +361,22 @@ proptest! {
             for fault in &case.file().faults {
                 let length = fault.end().map(|end| end - fault.at.0).unwrap_or_default();
                 prop_assert!(kinds.contains(&fault.kind), "{case:?}");
-                prop_assert!(length <= SimDuration::from_millis(length_max_ms), "{case:?}");
+                let outlasts_session = length == case.spec().replication.restart_after_min(&profile);
+                prop_assert!(length <= SimDuration::from_millis(length_max_ms) || outlasts_session, "{case:?}");
                 prop_assert!(fault.at.0 < SimDuration::from_secs(window_s), "{case:?}");
                 prop_assert!(has_triggers || fault.after.is_none(), "{case:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn no_killed_broker_restarts_within_its_zookeeper_session(seed: u64, state: Index) {
+        let kinds = [FaultKind::Crash, FaultKind::PowerLoss, FaultKind::DiskLoss];
+        let profile: Profile = "kafka-2.8".parse().unwrap();
+        for case in parent_and_child(&Generator::new(&unsafe_base(&kinds), &profile), seed, state) {
+            let session = case.spec().replication.zookeeper_session_timeout;
+            for fault in &case.file().faults {
+                prop_assert!(fault.restart_after.is_some_and(|after| after.0 > session), "{case:?}");
             }
         }
     }

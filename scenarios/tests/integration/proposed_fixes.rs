@@ -259,7 +259,7 @@ fn truncation_is_no_suspect_for_records_of_the_same_epoch() {
         topic = [{ name = "a", replicas = [[1, 2]] }]
         producer = [{ name = "p", rate = "10/s", acks = "all", request.timeout.ms = "2s" }]
         fault = [
-          { name = "power", kind = "power-loss", broker = 1, at = "1.5s", restart.after = "1s", unflushed = "10s" },
+          { name = "power", kind = "power-loss", broker = 1, at = "1.5s", restart.after = "4.5s", unflushed = "10s" },
           { name = "crash", kind = "crash", broker = 2, at = "1.6s", restart.after = "19s" },
         ]
         "#;

@@ -156,7 +156,7 @@ fault = [
     { name = "a", kind = "partition", from = ["controller"], to = [3], at = "5s", for = "31s" },
     { name = "b", kind = "reassignment", replicas = [3, 2], at = "10s" },
     { name = "c", kind = "partition", from = [1], at = "35s", for = "1.1s" },
-    { name = "d", kind = "disk-loss", broker = 2, at = "37s", restart.after = "1s" },
+    { name = "d", kind = "disk-loss", broker = 2, at = "37s", restart.after = "4.5s" },
     { name = "e", kind = "controller-failover", at = "40s", for = "24.48s" },
     { name = "f", kind = "shutdown", broker = 2, at = "50s", restart.after = "10s" },
 ]"#;

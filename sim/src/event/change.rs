@@ -212,7 +212,7 @@ pub struct BrokerChange {
     /// The `broker.id`.
     pub broker: i32,
     /// `stopped`, `halted`, `started`, `registration-refused`, `registration-timed-out`, `registered`, `fenced`,
-    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused` or `resumed`. Real logs can also have `start-failed`.
+    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused`, `resumed` or `start-failed`.
     #[schemars(with = "String")]
     pub kind: BrokerChangeKind,
 }

@@ -148,7 +148,7 @@ pub struct RunSummary {
     pub reported_bugs: Defects,
     /// Times a broker was fenced.
     pub brokers_fenced: u64,
-    /// Times a broker's registration or controlled shutdown timed out.
+    /// Times a broker gave up its registration or controlled shutdown.
     pub broker_timeouts: u64,
     /// ISR changes that the controller refused. A request that failed as a whole does not count.
     pub isr_changes_refused: u64,

@@ -707,14 +707,15 @@ fn a_leader_that_is_cut_off_from_zookeeper_cannot_expand_the_isr() {
 #[test]
 fn with_zookeeper_every_fault_heals() {
     let broker = 1;
-    let restart_after = Some(ms(15_000));
+    // The longest session has ended by then.
+    let restart_after = Some(ms(21_000));
     let unflushed = ms(500);
     let cut_off = |from: Vec<Node>, to: Vec<Node>| separate(from, to, true, ms(25_000));
     let others = [Node::Broker(2), Node::Broker(3)];
     let kinds = [
         FaultEffect::Brokers(broker.into(), BrokerFault::Pause(ms(2_000))),
         FaultEffect::Brokers(broker.into(), BrokerFault::Pause(ms(30_000))),
-        stop(broker, Stop::Crash, Some(ms(0))),
+        stop(broker, Stop::Crash, restart_after),
         stop(broker, Stop::PowerLoss(unflushed), restart_after),
         stop(broker, Stop::DiskLoss, restart_after),
         stop(broker, Stop::Shutdown, restart_after),

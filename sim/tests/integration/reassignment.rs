@@ -177,8 +177,9 @@ fn partitions_move_while_brokers_fail() {
             let mut spec = cluster(profile);
             // An unclean election would allow a loss.
             spec.replication.unclean_leader_election = false;
+            let restart_after = ms(7_000).max(spec.replication.restart_after_min(&spec.profile));
             let crash = |broker: i32| {
-                let effect = stop(broker, Stop::Crash, Some(ms(7_000)));
+                let effect = stop(broker, Stop::Crash, Some(restart_after));
                 let mut fault = named_fault(&format!("{broker}"), 10_000, effect);
                 fault.schedule.spread = ms(20_000);
                 fault

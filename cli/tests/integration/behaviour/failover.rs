@@ -256,6 +256,9 @@ fn the_output_says_why_a_broker_gave_up() {
     run("replay registration-timeout.toml")
         .code(0)
         .out_has("It could not register within initial.broker.registration.timeout.ms (");
+    run("replay restart-within-zookeeper-session.toml")
+        .code(0)
+        .out_has("A restart.after of at least 21s avoids that");
     run("replay shutdown-timeout.toml")
         .code(0)
         .out_has("Broker 3 gave up and exited at 310.00 s. No controller approved its shutdown");

@@ -36,6 +36,8 @@ pub(crate) struct Oracle<'a> {
     /// If the original has a shorter assignment, that length is the limit.
     replicas_min: usize,
     guard: Guard,
+    /// How often a broker of the original gave up and exited.
+    original_exits: u64,
     /// The number of simulations so far.
     pub runs: Counter<usize>,
     /// The sum of the durations of the candidates that have run.
@@ -61,7 +63,7 @@ impl<'a> Oracle<'a> {
         finding: &'a Finding,
         control: Control<'a>,
     ) -> Result<Self, RunError> {
-        let (checks, size) = measure(original, profile)?;
+        let (checks, summary) = run(original, profile, original.seed(), Control::default())?;
         let findings = Finding::all_in(&checks);
         if !findings.contains(finding) {
             return Err(RunError::refused(format!(
@@ -84,10 +86,11 @@ impl<'a> Oracle<'a> {
             control,
             original: original.clone(),
             fails_without_faults: false,
-            original_size: size,
+            original_size: size(original, profile, &summary)?,
             original_findings: findings,
             replicas_min: fewest_replicas(original).min(min_isr as usize),
             guard: Guard::None,
+            original_exits: summary.broker_timeouts,
             runs: Counter::new(1),
             virtual_ns: Counter::new(0),
         };
@@ -115,9 +118,14 @@ impl<'a> Oracle<'a> {
         if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
             return false;
         }
-        let Some(checks) = self.run(candidate, seed) else {
+        let Some((checks, summary)) = self.run(candidate, seed) else {
             return false;
         };
+        // With ZooKeeper an earlier restart can leave the broker down. That is another fault than the original's.
+        if self.profile.controller.has_zookeeper() && summary.broker_timeouts > self.original_exits
+        {
+            return false;
+        }
 
         let findings = Finding::all_in(&checks);
         let mut new_findings = findings
@@ -156,12 +164,12 @@ impl<'a> Oracle<'a> {
         let mut file = scenario.file().clone();
         file.faults.clear();
         let healthy = scenario.with_file(file).ok()?;
-        let checks = self.run(&healthy, seed)?;
+        let (checks, _) = self.run(&healthy, seed)?;
         Some(!Finding::all_in(&checks).contains(self.finding))
     }
 
-    /// Counts a run, and returns its checks; `None` after an error or an interrupt.
-    fn run(&self, scenario: &Scenario, seed: u64) -> Option<Vec<Check>> {
+    /// Counts a run, and returns its checks and summary; `None` after an error or an interrupt.
+    fn run(&self, scenario: &Scenario, seed: u64) -> Option<(Vec<Check>, RunSummary)> {
         if self.control.is_stopped() {
             return None;
         }
@@ -184,8 +192,7 @@ impl<'a> Oracle<'a> {
             virtual_ns_done: virtual_ns,
         });
 
-        let (checks, _) = run(scenario, self.profile, seed, self.control).ok()?;
-        Some(checks)
+        run(scenario, self.profile, seed, self.control).ok()
     }
 }
 
@@ -244,6 +251,11 @@ pub(crate) fn measure(
     profile: &Profile,
 ) -> Result<(Vec<Check>, Size), RunError> {
     let (checks, summary) = run(scenario, profile, scenario.seed(), Control::default())?;
+    Ok((checks, size(scenario, profile, &summary)?))
+}
+
+/// Returns the size of a scenario whose run has this `summary`.
+fn size(scenario: &Scenario, profile: &Profile, summary: &RunSummary) -> Result<Size, RunError> {
     let file = scenario.file();
     let spec = scenario.cluster_spec(profile)?;
 
@@ -252,7 +264,7 @@ pub(crate) fn measure(
         .iter()
         .map(|table| table.count.unwrap_or(1))
         .sum();
-    let size = Size {
+    Ok(Size {
         faults: file.faults.len(),
         brokers: spec.brokers.len(),
         partitions: spec.partitions().count(),
@@ -264,8 +276,7 @@ pub(crate) fn measure(
             .count(),
         records: summary.history.records.offered,
         duration_ms: scenario.duration().as_millis(),
-    };
-    Ok((checks, size))
+    })
 }
 
 /// Runs a scenario. An interrupt or a panic becomes an error.

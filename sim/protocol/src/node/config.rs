@@ -5,7 +5,8 @@
 use smallvec::SmallVec;
 
 use super::ReplicaIndex;
-use crate::controller::{BrokerIndex, PartitionIndex};
+use crate::controller::zookeeper::TICK_MS;
+use crate::controller::{BrokerIndex, ControllerRules, PartitionIndex};
 use crate::profile::Defect;
 use crate::settings::ReplicationSettings;
 use crate::time::{SimDuration, SimTime};
@@ -51,6 +52,17 @@ impl ReplicationSettings {
             self.zookeeper_session_timeout
         } else {
             self.broker_session_timeout
+        }
+    }
+
+    /// Returns how long a killed broker must stay down, so that its next process does not meet its ZooKeeper session
+    /// and exit. That is the session timeout and one tick of ZooKeeper, or 0 if the profile's brokers wait instead.
+    pub fn restart_after_min(&self, profile: &Profile) -> SimDuration {
+        match profile.controller {
+            ControllerRules::ZooKeeper(rules) if !rules.waits_for_old_session => {
+                self.zookeeper_session_timeout + SimDuration::from_millis(TICK_MS.0.unsigned_abs())
+            }
+            _ => SimDuration::ZERO,
         }
     }
 }

@@ -320,7 +320,8 @@ named_enum! {
         Paused = "paused",
         /// The process continues after a pause.
         Resumed = "resumed",
-        /// The process met a fatal error while it started. Only the logs of real brokers show this.
+        /// The process met a fatal error while it started, and exits. In a simulation, that error is the
+        /// ZooKeeper session of the previous process.
         StartFailed = "start-failed",
     }
 }

@@ -109,10 +109,9 @@ impl Stats {
     }
 
     pub(crate) fn on_process(&mut self, broker: BrokerIndex, kind: BrokerChangeKind, now: SimTime) {
-        if matches!(
-            kind,
-            BrokerChangeKind::RegistrationTimedOut | BrokerChangeKind::ShutdownTimedOut
-        ) {
+        use BrokerChangeKind::{RegistrationTimedOut, ShutdownTimedOut, StartFailed};
+
+        if matches!(kind, RegistrationTimedOut | ShutdownTimedOut | StartFailed) {
             self.totals.broker_timeouts += 1;
         }
         self.shutdowns.on_process(broker, kind, now);

@@ -230,7 +230,7 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
         read: |run| count(run.broker_timeouts),
-        doc: "Times a KRaft broker gave up waiting for its registration or controlled shutdown, and exited.",
+        doc: "Times a broker gave up its registration or controlled shutdown, and exited.",
     }
 
     // Logs and high watermarks

@@ -228,8 +228,14 @@ impl Generator {
                 continue;
             }
 
-            // A step starts as late as possible within the previous fault, but only after Kafka has noticed that one.
+            let shortest = context.restart_after_min(&Fault {
+                kind: step.kind,
+                ..Fault::default()
+            });
             let length = step.length.map_or(longest, |length| length.0.min(longest));
+            let length = length.max(shortest);
+
+            // A step starts as late as possible within the previous fault, but only after Kafka has noticed that one.
             if let Some(previous) = faults.last()
                 && let Some(previous_end) = previous.end()
             {

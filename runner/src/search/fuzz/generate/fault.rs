@@ -113,6 +113,7 @@ impl FaultContext<'_> {
             ..Fault::default()
         };
         self.draw_further_keys(&mut fault, victim, random)?;
+        self.outlast_session(&mut fault);
         self.draw_timing(&mut fault, random);
 
         self.allows(&fault, others).then_some(fault)
@@ -284,6 +285,26 @@ impl FaultContext<'_> {
     pub(crate) fn length(&self, random: &mut FuzzRandom) -> NonZeroDuration {
         let shortest = random.pick(&[50, 1_000, 4_000]);
         Duration::from_millis(random.magnitude(shortest, self.length_max_ms))
+    }
+
+    /// Returns the shortest `restart.after` with which the brokers of a fault return. With ZooKeeper, a killed broker
+    /// exits if it restarts within its old session. The run could then not test recovery.
+    pub(crate) fn restart_after_min(&self, fault: &Fault) -> SimDuration {
+        use FaultKind::{Crash, DiskLoss, PowerLoss};
+
+        if matches!(fault.kind, Crash | PowerLoss | DiskLoss) || fault.crash == Some(true) {
+            self.spec.replication.restart_after_min(&self.spec.profile)
+        } else {
+            SimDuration::ZERO
+        }
+    }
+
+    /// Raises `restart.after` to [`Self::restart_after_min`], even above `fuzz.length.max`.
+    pub(crate) fn outlast_session(&self, fault: &mut Fault) {
+        let shortest = self.restart_after_min(fault);
+        if let Some(restart_after) = &mut fault.restart_after {
+            restart_after.0 = restart_after.0.max(shortest);
+        }
     }
 
     /// Draws the name of a producer or a share group; `None` if the cluster has neither.

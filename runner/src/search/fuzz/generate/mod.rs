@@ -526,6 +526,7 @@ fn rewind(
         {
             let longest = SimDuration::from_millis(context.length_max_ms);
             length.0 = (elapsed + context.length(random).0).min(longest);
+            context.outlast_session(fault);
         }
     }
 }
