@@ -469,7 +469,7 @@ properties! {
     }
     Guarantee RetryIsRecognised {
         name: "retry-is-recognised",
-        sentence: "a leader recognises a retry of one of the last five batches of an idempotent producer",
+        sentence: "a leader recognises a retry of an idempotent producer's last five batches, but of only one from before a restart",
         violation: "a leader did not recognise a retried batch",
         premise: "a leader gets a batch that it already has",
         concerns_records: true,

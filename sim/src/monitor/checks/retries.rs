@@ -1,5 +1,6 @@
 //! The property `retry-is-recognised`: a leader neither appends nor refuses as out of order a retry of one of a
-//! producer's last five batches (`ProducerStateEntry.findDuplicateBatch`).
+//! producer's last five batches (`ProducerStateEntry.findDuplicateBatch`). Of the batches that it had before a
+//! restart, it must recognise only the newest.
 //!
 //! The checker keeps its own list of appends, and does not read the leader's sequence numbers.
 
@@ -109,7 +110,7 @@ impl Retries {
     ) {
         let start = leader.log_start_offset();
         let end = leader.log().log_end_offset;
-        self.look_up(batch, |stint, offset| {
+        self.look_up(batch, leader.snapshot_end(), |stint, offset| {
             offset >= start && history.contains(leader.stint(), end, stint, offset)
         });
         // A recognised retry has no further event. An append or a rejection can still add a violation.
@@ -166,14 +167,26 @@ impl Retries {
         }
     }
 
-    /// Records that a leader handles a retry. `is_in_log` tests whether it has a record.
-    fn look_up(&mut self, batch: &ProduceBatch, is_in_log: impl Fn(StintId, Offset) -> bool) {
-        let is_stored = self.latest(batch).is_some_and(|latest| {
-            latest.appends.iter().take(latest.count).any(|append| {
-                Some(append.sequence) == batch.sequence && is_in_log(append.stint, append.offset)
+    /// Records that a leader handles a retry. `is_in_log` tests whether it has a record, and `snapshot_end` is its
+    /// [`Replica::snapshot_end`].
+    fn look_up(
+        &mut self,
+        batch: &ProduceBatch,
+        snapshot_end: Offset,
+        is_in_log: impl Fn(StintId, Offset) -> bool,
+    ) {
+        let is_remembered = self.latest(batch).is_some_and(|latest| {
+            let appends = latest.appends.iter().take(latest.count);
+            let mut stored = appends.filter(|append| is_in_log(append.stint, append.offset));
+
+            let offsets = stored.clone().map(|append| append.offset);
+            let newest_in_snapshot = offsets.filter(|&offset| offset < snapshot_end).max();
+            let first_remembered = newest_in_snapshot.unwrap_or(0);
+            stored.any(|append| {
+                Some(append.sequence) == batch.sequence && append.offset >= first_remembered
             })
         });
-        self.duplicate = is_stored.then(|| attempt(batch));
+        self.duplicate = is_remembered.then(|| attempt(batch));
     }
 
     /// Whether the leader that handles this batch must recognise it.
@@ -190,7 +203,7 @@ mod tests {
     use isrlab_protocol::Acks;
 
     /// Appends seven batches of one record. Returns those that a log with this end offset must recognise.
-    fn duplicates(end: Offset, first_of_epoch: u32) -> Vec<u32> {
+    fn duplicates(end: Offset, first_of_epoch: u32, snapshot_end: Offset) -> Vec<u32> {
         let batch = |number| ProduceBatch {
             producer: 0,
             partition: PartitionIndex(3),
@@ -215,7 +228,7 @@ mod tests {
         (0..7).for_each(|number| retries.store(&batch(number), StintId::EMPTY, number.into()));
         (0..8)
             .filter(|&number| {
-                retries.look_up(&batch(number), |_, offset| offset < end);
+                retries.look_up(&batch(number), snapshot_end, |_, offset| offset < end);
                 retries.is_duplicate(&batch(number))
             })
             .collect()
@@ -223,8 +236,14 @@ mod tests {
 
     #[test]
     fn the_last_five_batches_count_if_the_log_has_them_and_their_epoch_is_current() {
-        assert_eq!(duplicates(7, 0), [2, 3, 4, 5, 6]);
-        assert_eq!(duplicates(4, 0), [2, 3]);
-        assert_eq!(duplicates(7, 5), [5, 6]);
+        assert_eq!(duplicates(7, 0, 0), [2, 3, 4, 5, 6]);
+        assert_eq!(duplicates(4, 0, 0), [2, 3]);
+        assert_eq!(duplicates(7, 5, 0), [5, 6]);
+    }
+
+    #[test]
+    fn only_the_newest_batch_from_before_a_restart_counts() {
+        assert_eq!(duplicates(7, 0, 7), [6]);
+        assert_eq!(duplicates(7, 0, 5), [4, 5, 6]);
     }
 }
