@@ -393,6 +393,10 @@ impl Effects for NodeEffects<'_> {
         races.below(count as u64) as usize
     }
 
+    fn is_start_slow(&mut self) -> bool {
+        self.machine().draw_slow_start()
+    }
+
     fn occupy_handler(&mut self) -> Option<SimTime> {
         let now = self.now();
         self.machine().occupy_handler(now)

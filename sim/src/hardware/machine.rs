@@ -23,6 +23,10 @@ const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
 /// The value is a judgement: a lower one would also count short bursts.
 const QUEUE_TIME_MAX: SimDuration = SimDuration::from_secs(1);
 
+/// One in this many starts is so slow that the report of a new disk precedes the unfencing. Real brokers did that on
+/// a busy machine. The value is an assumption, with which 20 seeds miss one of the orders in 0.3 % of all scenarios.
+const SLOW_START_ONE_IN: u64 = 4;
+
 /// One sampler for each kind of [`DelayKind`].
 #[derive(Clone, Debug)]
 struct DelaySamplers {
@@ -60,6 +64,8 @@ pub(crate) struct Machine {
     delays: DelaySamplers,
     /// The random stream that decides the broker's races.
     pub races: RandomStream,
+    /// The random stream that decides which starts are slow; `None` if `metadata.time` is 0, as in a script.
+    slow_starts: Option<RandomStream>,
     /// The time between ISR checks.
     check_period: SimDuration,
     /// When the next ISR check is due.
@@ -105,6 +111,8 @@ impl Machine {
                 backoff: sampler(backoff, "backoff"),
             },
             races: streams.stream(&actor, "races"),
+            slow_starts: (!settings.metadata_time.is_zero())
+                .then(|| streams.stream(&actor, "order of the directory report")),
             check_period,
             next_check: spec
                 .isr_check_first
@@ -123,6 +131,12 @@ impl Machine {
             DelayKind::Backoff => &mut self.delays.backoff,
         };
         sampler.sample()
+    }
+
+    /// Draws whether a new process reports a new disk before it asks to be unfenced.
+    pub(crate) fn draw_slow_start(&mut self) -> bool {
+        let stream = self.slow_starts.as_mut();
+        stream.is_some_and(|stream| stream.below(SLOW_START_ONE_IN) == 0)
     }
 
     /// Whether the machine has lost power, and its broker has not started again.

@@ -2,6 +2,9 @@
 //!
 //! A broker compares its directory with the metadata of each replica. It queues the partitions that differ, waits
 //! briefly for more, and sends them in one AssignReplicasToDirs request. It repeats a failed request after a backoff.
+//!
+//! Meanwhile the broker completes its start, and asks to be unfenced. That usually comes first, and the controller
+//! then cannot elect the broker yet. After a *slow start* the report comes first, and the empty replica can be elected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,6 +44,8 @@ pub(super) struct Assignments {
     dispatch: Dispatch,
     /// Consecutive refused requests. Sets the backoff.
     failures: u32,
+    /// The process has a slow start, and has not asked to be unfenced yet.
+    pub is_start_slow: bool,
 }
 
 impl Assignments {
@@ -52,6 +57,13 @@ impl Assignments {
     /// Resets what only affects timing, for [`Broker::normalise`].
     pub(crate) fn normalise(&mut self) {
         self.failures = 0;
+    }
+
+    /// Whether a broker that has its roles is still starting. A slow start ends when the first report is sent, or
+    /// immediately if there is nothing to report.
+    pub(super) fn delays_unfencing(&mut self) -> bool {
+        self.is_start_slow &= self.dispatch == Dispatch::Scheduled && self.failures == 0;
+        self.is_start_slow
     }
 
     /// Returns the wait before the next request.
