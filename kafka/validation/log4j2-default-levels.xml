@@ -1,5 +1,5 @@
 <!-- The levels and the layout in the `config` folder of Kafka 2.6 and later. Each node writes one file. -->
-<Configuration status="ERROR">
+<Configuration status="ERROR" shutdownHook="disable">
   <Appenders>
     <File name="file" fileName="${sys:isrlab.log}">
       <PatternLayout pattern="[%d] %p %m (%c)%n"/>

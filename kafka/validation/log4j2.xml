@@ -1,4 +1,5 @@
-<Configuration status="ERROR">
+<!-- The shutdown hook of Log4j would silence a node at SIGTERM, before its controlled shutdown. -->
+<Configuration status="ERROR" shutdownHook="disable">
   <Appenders>
     <File name="file" fileName="${sys:isrlab.log}">
       <PatternLayout pattern="[%d] %p %m (%c)%n"/>

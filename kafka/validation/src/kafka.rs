@@ -287,3 +287,19 @@ fn download(name: &str, properties: &str, monitor: RunControl<'_>) -> Result<Vec
     }
     files(&folder)
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_node_still_logs_after_sigterm() {
+        for config in [
+            include_str!("../log4j2.xml"),
+            include_str!("../log4j2-default-levels.xml"),
+        ] {
+            let root = config
+                .lines()
+                .find(|line| line.starts_with("<Configuration"));
+            assert!(root.unwrap().contains(r#"shutdownHook="disable""#));
+        }
+    }
+}
