@@ -19,6 +19,19 @@ const CONTROLLER_LOGGERS: &str = "(org.apache.kafka.controller.";
 pub(crate) const BECOMES_ACTIVE: &str = "Becoming the active controller";
 /// After these lines a controller only replays records: those of other voters, or all earlier ones.
 const BECOMES_STANDBY: [&str; 2] = ["Renouncing the leadership", "Creating new QuorumController"];
+/// The active controller logs one of these when it decides to fence a broker. A broker is also fenced when it may stop.
+pub(crate) const DECIDES_TO_FENCE: [&str; 4] = [
+    "because its session has timed out",
+    "been granted fencing",
+    "been granted an immediate shutdown",
+    "to shut down has been granted",
+];
+/// The active controller logs this when it decides to unfence a broker.
+pub(crate) const DECIDES_TO_UNFENCE: &str = "to unfence has been granted";
+/// Every voter logs this for each record that changes a partition.
+const CHANGES_PARTITION: &str = "partition change for ";
+/// A controller logs the partition changes of a decision within this time. They took up to 6 ms in our recordings.
+const DECISION_MS: i64 = 500;
 
 /// The controller's state of one partition, from `time_ms` on.
 #[derive(Clone, Debug, Default)]
@@ -202,7 +215,7 @@ impl PartitionMetadata {
 
     /// Adds a state for each change of the partition `name` in the log of a KRaft controller.
     pub(crate) fn add_controller_log(&mut self, name: &str, log: &str) {
-        let pattern = format!("partition change for {name} with topic ID ");
+        let pattern = format!("{CHANGES_PARTITION}{name} with topic ID ");
         let mut partition_epoch = 0;
         for line in log.lines().filter(|line| line.contains(&pattern)) {
             let number = |field| new_value(line, field).and_then(|text| number_after(text, " "));
@@ -305,10 +318,30 @@ struct ActiveLine<'a> {
     line: &'a str,
 }
 
+impl ActiveLine<'_> {
+    /// Whether the line reports a decision to fence or unfence a broker. No other voter repeats such a line.
+    fn is_decision(&self) -> bool {
+        let mut marks = DECIDES_TO_FENCE.iter().chain([&DECIDES_TO_UNFENCE]);
+        marks.any(|mark| self.message.contains(mark))
+    }
+
+    /// Returns the first partition change of this decision, among the `later` lines.
+    fn first_change<'a>(&self, later: &'a [Self]) -> Option<&'a Self> {
+        let until_ms = self.time_ms.map(|time_ms| time_ms + DECISION_MS);
+        later
+            .iter()
+            .take_while(|line| line.node == self.node && line.time_ms <= until_ms)
+            .find(|line| line.message.contains(CHANGES_PARTITION))
+    }
+}
+
 /// Returns the lines that KRaft controllers logged while they were active, in order of time.
 ///
 /// An active controller logs a record before it is committed, and may have lost its quorum. So among several voters,
 /// a line counts only if another one repeats it.
+///
+/// Up to Kafka 3.5, a fencing or unfencing shows only as a decision, which the other voters do not log. A decision
+/// counts unless its first partition change was not committed.
 pub(crate) fn controller_log(logs: &[(i32, String)]) -> String {
     let mut active_lines = Vec::new();
     // For each voter, the last time of each message.
@@ -337,18 +370,29 @@ pub(crate) fn controller_log(logs: &[(i32, String)]) -> String {
         }
     }
 
-    if voters.len() > 1 {
-        active_lines.retain(|active| {
-            // The repetition must not be earlier. A missing one is `None`, which is below any time.
-            voters
-                .iter()
-                .filter(|(voter, _)| **voter != active.node)
-                .any(|(_, times)| times.get(active.message) >= Some(&active.time_ms))
-        });
+    // The repetition must not be earlier. A missing one is `None`, which is below any time.
+    let is_repeated = |active: &ActiveLine<'_>| {
+        voters
+            .iter()
+            .filter(|(voter, _)| **voter != active.node)
+            .any(|(_, times)| times.get(active.message) >= Some(&active.time_ms))
+    };
+    let mut committed = Vec::new();
+    for (index, active) in active_lines.iter().enumerate() {
+        let is_committed = if active.is_decision() {
+            active
+                .first_change(&active_lines[index + 1..])
+                .is_none_or(is_repeated)
+        } else {
+            is_repeated(active)
+        };
+        if is_committed || voters.len() == 1 {
+            committed.push(active);
+        }
     }
 
-    active_lines.sort_by_key(|active| active.time_ms);
-    active_lines.iter().map(|active| active.line).join("\n")
+    committed.sort_by_key(|active| active.time_ms);
+    committed.iter().map(|active| active.line).join("\n")
 }
 
 #[cfg(test)]
@@ -378,5 +422,27 @@ mod tests {
         assert_eq!(controller_log(&logs) + "\n", first[1].clone() + &second[2]);
         assert_eq!(controller_log(&logs[..1]) + "\n", first[..3].concat());
         assert_eq!(active_controller(&logs), Some(2));
+    }
+
+    /// Node 2 is active. It unfences broker 1 without changing a partition, and later lets broker 2 shut down.
+    #[test]
+    fn a_decision_counts_unless_its_partition_change_was_not_committed() {
+        let text = include_str!("../logs/excerpts/decisions-3.3.2.log");
+        let log_of = |node| {
+            let prefix = format!("[Controller {node}]");
+            text.lines()
+                .filter(|line| line.contains(&prefix))
+                .join("\n")
+        };
+        let decisions = |standby: String| {
+            let log = controller_log(&[(1, standby), (2, log_of(2))]);
+            ["broker 1 to unfence", "broker 2 to shut down"].map(|mark| log.contains(mark))
+        };
+
+        assert_eq!(decisions(log_of(1)), [true, true]);
+        assert_eq!(
+            decisions(log_of(1).replace("single-0", "other-0")),
+            [true, false]
+        );
     }
 }

@@ -14,7 +14,7 @@ use crate::clients::ClientEvent;
 use crate::compare::measurements::{Delivery, LastLagState, Measurements, Rejection};
 use crate::driver::Applied;
 use crate::history::Observations;
-use crate::metadata::{BECOMES_ACTIVE, controller_log};
+use crate::metadata::{BECOMES_ACTIVE, DECIDES_TO_FENCE, DECIDES_TO_UNFENCE, controller_log};
 use crate::recording::{Action, Observed, RecordedAction, RecordedEvent, Recording, Setup};
 use crate::{RealRunPlan, disturbance};
 
@@ -221,18 +221,11 @@ fn fencing_in_record(line: &str) -> Option<RecordedEvent> {
 /// Reads a line in which the controller decides on a heartbeat or an expired session.
 fn fencing_in_decision(line: &str) -> Option<RecordedEvent> {
     let broker = number_after(line, "broker ")? as i32;
-    if line.contains("to unfence has been granted") {
+    if line.contains(DECIDES_TO_UNFENCE) {
         return Some(RecordedEvent::Unfenced(broker));
     }
 
-    // A broker is also fenced when it may stop.
-    let fencings = [
-        "because its session has timed out",
-        "been granted fencing",
-        "been granted an immediate shutdown",
-        "to shut down has been granted",
-    ];
-    let is_fencing = fencings.iter().any(|mark| line.contains(mark));
+    let is_fencing = DECIDES_TO_FENCE.iter().any(|mark| line.contains(mark));
     is_fencing.then_some(RecordedEvent::Fenced(broker))
 }
 
