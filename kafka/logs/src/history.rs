@@ -38,7 +38,7 @@ const LEADER_LAG_MAX: usize = 8;
 pub enum IsrChangeStatus {
     /// A line shows the new ISR.
     Confirmed,
-    /// The leader wrote it to ZooKeeper, and logged no failure. Kafka logs the success only from 2.4 on.
+    /// The leader wrote it to ZooKeeper, and no line suggests a failure. Kafka logs the success only from 2.4 on.
     Written,
     /// The leader requested it, and no line shows the outcome.
     Proposed,
@@ -223,6 +223,8 @@ struct Cursor {
     changed_ms: i64,
     /// The last leader that a line named, unless it has become a follower.
     last_leader: Option<i32>,
+    /// Whether a broker has logged that it begins to lead or follow. A later leader would then log that too.
+    has_role_lines: bool,
     /// The brokers that logged becoming a follower without naming the leader, since a line last named a leader.
     followers: BTreeSet<i32>,
     /// The index of the open proposal in [`LoggedHistory::changes`].
@@ -437,6 +439,8 @@ fn silent_leaders(entries: &[Entry]) -> HashSet<i32> {
 
 /// Returns the outcomes that follow from a leader's own lines: a refusal, a next proposal that builds on the proposed
 /// ISR, or a ZooKeeper write without a logged failure. The key is the index of the proposal in `entries`.
+///
+/// A write that ends with an exception may or may not have reached ZooKeeper, so it has no outcome.
 fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
     let silent = silent_leaders(entries);
     let mut outcomes = HashMap::new();
@@ -444,6 +448,13 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
     let mut open = HashMap::new();
     // The ISR that each leader last failed to write. A retry with the same ISR usually fails again.
     let mut refused = HashMap::new();
+    // For each file, the index of its last removal.
+    let mut last_removals = HashMap::new();
+    // For each removal that repeats the leader's previous proposal, the index of that proposal.
+    let mut previous_attempts = HashMap::new();
+    let is_same_event = |earlier: usize, later: usize| {
+        entries[later].time_ms - entries[earlier].time_ms <= SAME_EVENT_MS
+    };
 
     for (index, entry) in entries.iter().enumerate() {
         match &entry.event {
@@ -463,11 +474,36 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
                 {
                     outcomes.insert(earlier, IsrChangeStatus::Confirmed);
                 }
+
+                if proposal.to.len() < proposal.from.len() {
+                    last_removals.insert(entry.file, index);
+                    if let Some((earlier, proposed)) = previous
+                        && proposed == &proposal.to
+                        && is_same_event(earlier, index)
+                    {
+                        previous_attempts.insert(index, earlier);
+                    }
+                }
+            }
+            LogEvent::IsrCheckFailed => {
+                // The check writes one removal after another, and stops at the exception.
+                if let Some(removal) = last_removals.remove(&entry.file)
+                    && is_same_event(removal, index)
+                {
+                    doubt_write(&mut outcomes, removal);
+                }
             }
             LogEvent::Refusal(name, leader) => {
                 if let Some((earlier, proposed)) = open.remove(&(name, *leader)) {
                     outcomes.insert(earlier, IsrChangeStatus::Refused);
                     refused.insert((name, *leader), proposed);
+
+                    // The leader would not have repeated a removal that it had written.
+                    let mut attempt = earlier;
+                    while let Some(previous) = previous_attempts.remove(&attempt) {
+                        doubt_write(&mut outcomes, previous);
+                        attempt = previous;
+                    }
                 }
             }
             LogEvent::State(
@@ -491,6 +527,13 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
         }
     }
     outcomes
+}
+
+/// Leaves the outcome of a proposal open, if its success was only assumed.
+fn doubt_write(outcomes: &mut HashMap<usize, IsrChangeStatus>, proposal: usize) {
+    if outcomes.get(&proposal) == Some(&IsrChangeStatus::Written) {
+        outcomes.remove(&proposal);
+    }
 }
 
 /// Whether a line has an epoch that is lower than the known epoch.
@@ -612,7 +655,10 @@ impl LoggedHistory {
                 LogEvent::FetchesFrom(name, leader) => history.fetch_from(name, *leader, entry),
                 LogEvent::LeaderUnavailable(name) if deleting.contains(&name.topic) => {}
                 LogEvent::LeaderUnavailable(name) => history.lose_leader(name, entry),
-                LogEvent::Refusal(..) | LogEvent::Truncation(..) | LogEvent::QuorumLeader(..) => {}
+                LogEvent::Refusal(..)
+                | LogEvent::IsrCheckFailed
+                | LogEvent::Truncation(..)
+                | LogEvent::QuorumLeader(..) => {}
             }
         }
 
@@ -715,6 +761,12 @@ impl LoggedHistory {
         let partition = &self.partitions[index];
         let may_lead = partition.leader.is_none_or(|known| known == *leader);
         let is_only_view = partition.leader_epoch.is_none() && may_lead;
+        // A deposed leader's write fails, even if it logs no failure. So an assumed success is no sign of an election.
+        let is_deposed = !may_lead && partition.cursor.has_role_lines;
+        let status = match status {
+            IsrChangeStatus::Written if is_deposed => IsrChangeStatus::Proposed,
+            status => status,
+        };
         if status.is_applied() || (status == IsrChangeStatus::Proposed && is_only_view) {
             self.imply_isr(index, from, entry);
             self.set_leader(index, *leader, &State::default(), entry);
@@ -749,6 +801,7 @@ impl LoggedHistory {
         let partition = &mut self.partitions[index];
         let cursor = &mut partition.cursor;
         cursor.topic_id = cursor.topic_id.take().or(state.topic_id.clone());
+        cursor.has_role_lines |= state.role.is_some();
 
         // A leader that logs an older partition epoch this long after the last change is not merely late. The topic was
         // recreated and the lines about that are missing, so forget the known epochs.

@@ -21,6 +21,8 @@ pub(crate) enum LogEvent {
     Proposal(Name, LoggedProposal),
     /// The last proposal of this leader failed.
     Refusal(Name, i32),
+    /// The periodic check for lagging followers ended with an exception. The line names no broker and no partition.
+    IsrCheckFailed,
     State(Name, State),
     Truncation(Name, TruncationLine),
     /// A follower begins to fetch the partition from the broker with this id.

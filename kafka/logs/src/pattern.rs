@@ -25,6 +25,9 @@ const EVENTS: &[(&str, Parser)] = &[
     ("skip updating ISR", line::refused),
     ("Failed to alter partition to", line::refused),
     ("Failed to update ISR to", line::refused),
+    ("xception in scheduled task 'isr-expiration'", |_| {
+        Some(vec![LogEvent::IsrCheckFailed])
+    }),
     // A broker applies metadata.
     (" starts at leader epoch ", line::role_change),
     (" starts at Leader Epoch ", line::role_change),

@@ -157,10 +157,13 @@ impl PartitionMetadata {
             if let Some(election) = elections.get(&Some(time_ms)) {
                 state.leader = election.to.filter(|&id| id != NO_LEADER);
                 state.leader_epoch = election.leader_epoch.unwrap_or(state.leader_epoch + 1);
+                // A guessed epoch can be too high. The last election must still give the latest leader, because its
+                // log decides which records are lost.
+                let epoch = state.leader_epoch.max(metadata.latest_leader().epoch + 1);
                 let start = state.leader.map(|broker| LeaderStart {
                     time_ms,
                     broker,
-                    epoch: state.leader_epoch,
+                    epoch,
                     offset: Offset::MAX,
                 });
                 metadata.leader_starts.extend(start);
@@ -444,5 +447,56 @@ mod tests {
             decisions(log_of(1).replace("single-0", "other-0")),
             [true, false]
         );
+    }
+
+    /// Broker 3 wakes up after broker 1 has replaced it, and its write of an ISR ends with an exception.
+    const FAILED_WRITE: &str = include_str!("../logs/excerpts/failed-write-1.1.1.log");
+
+    /// Reads the lines of [`FAILED_WRITE`] that have none of the `omitted` texts.
+    fn read_without(omitted: &[&str]) -> Logs {
+        let mut lines = FAILED_WRITE
+            .lines()
+            .filter(|line| !omitted.iter().any(|text| line.contains(text)));
+        let file = tempfile::NamedTempFile::new().unwrap();
+        crate::write(file.path(), &lines.join("\n")).unwrap();
+        Logs::read(&[file.path().to_owned()]).unwrap()
+    }
+
+    #[test]
+    fn any_sign_of_a_failed_write_keeps_it_from_counting() {
+        assert_eq!(read_without(&[]).history.elections.len(), 4);
+
+        let exception = "xception";
+        let refused_retry = "11:12:22,30";
+        let new_leader = "starts at";
+        for omitted in [
+            [exception, refused_retry],
+            [exception, new_leader],
+            [refused_retry, new_leader],
+        ] {
+            let history = read_without(&omitted).history;
+            assert!(!history.changes[0].status.is_applied(), "{omitted:?}");
+        }
+    }
+
+    /// Two elections without an epoch come before the last one, whose epoch is 2.
+    #[test]
+    fn a_guessed_epoch_does_not_hide_the_last_leader() {
+        let text = "title = 't'\nduration = '1s'\nbrokers = 3\ntopic = [{ name = 'orders', replicas = [3, 1, 2] }]\n\
+                    producer = [{ name = 'p', rate = '1/s' }]";
+        let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
+        let plan = RealRunPlan::new(&scenario, &"1.1.1".parse().unwrap()).unwrap();
+        let mut logs = read_without(&[]);
+        let elections = &mut logs.history.elections;
+        for (position, leader) in [(1, 3), (2, 1)] {
+            let mut guessed = elections[0].clone();
+            guessed.time_ms = guessed.time_ms.map(|time_ms| time_ms + position);
+            guessed.to = Some(leader);
+            guessed.leader_epoch = None;
+            elections.push(guessed);
+        }
+
+        let metadata = PartitionMetadata::from_zookeeper(&plan, 0, &logs, i64::MAX);
+        assert_eq!(metadata.latest_leader().broker, 3);
     }
 }
