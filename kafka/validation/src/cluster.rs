@@ -37,7 +37,7 @@ const SIGNAL_TIME: Duration = Duration::from_millis(100);
 /// The time that a combined node gets after a pause in the setup.
 const REJOIN_TIME: Duration = Duration::from_secs(3);
 /// A node logs this when it serves requests.
-const STARTED: &str = " started (kafka.server.Kafka";
+pub(crate) const STARTED: &str = " started (kafka.server.Kafka";
 const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
 /// The ports of nodes. The system takes those of outgoing connections from a higher range, so the port of a
 /// stopped node stays free.

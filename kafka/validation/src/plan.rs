@@ -13,7 +13,7 @@ use isrlab_protocol::client::OffsetReset;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{ClientLibrary, Settings};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
+use isrlab_sim::event::{BrokerChangeKind, Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::history::{CheckerConfig, Findings};
 use isrlab_sim::spec::clock::TimestampUnit;
 use isrlab_sim::spec::{
@@ -64,6 +64,8 @@ pub struct RealRunPlan {
     pub(crate) fault_starts: Vec<FaultStart>,
     /// The result of [`early_wait_ms`] for the simulated run.
     pub(crate) early_wait_ms: u64,
+    /// For each broker that returns from its last restart in the simulated run, the time until it is unfenced.
+    pub(crate) return_times: BTreeMap<i32, SimDuration>,
     /// The faults as written in the scenario, before their repetitions and triggers were resolved to fixed times.
     pub(crate) written_faults: Vec<FaultSpec>,
     /// Notes for the user: keys that real brokers ignore, fault times that are taken from the simulation, and changes
@@ -102,6 +104,10 @@ struct Schedule {
     faults: Vec<(usize, SimTime)>,
     /// The broker that each fault last affected, by the index of the fault.
     brokers: BTreeMap<usize, i32>,
+    /// The start of each new process that has not been unfenced yet.
+    starting: BTreeMap<i32, SimTime>,
+    /// See [`RealRunPlan::return_times`].
+    return_times: BTreeMap<i32, SimDuration>,
 }
 
 impl Schedule {
@@ -146,6 +152,15 @@ impl Observer for Schedule {
             Event::Change(Change::FaultStarted { fault, broker, .. }) => {
                 self.faults.push((fault, at));
                 self.brokers.extend(broker.map(|broker| (fault, broker)));
+            }
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Started => {
+                self.starting.insert(change.broker, at);
+                self.return_times.remove(&change.broker);
+            }
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Unfenced => {
+                if let Some(started_at) = self.starting.remove(&change.broker) {
+                    self.return_times.insert(change.broker, at - started_at);
+                }
             }
             _ => {}
         }
@@ -217,6 +232,7 @@ impl RealRunPlan {
             mirror: mirror_id,
             early_wait_ms: early_wait_ms(&summary.history, &fault_starts),
             fault_starts,
+            return_times: schedule.return_times,
             written_faults,
             notes: [adaptations, notes(scenario, &spec)].concat(),
             partitions: all_partitions(&spec),

@@ -66,6 +66,14 @@ pub(crate) fn recording(
         measure_starts(&mut actions, &plan.node_name(id), &active_ms, end_ms);
     }
 
+    let mut disturbances = disturbance::find(plan, findings, applied, &responses, &events);
+    disturbances.extend(disturbance::of_restarts(
+        plan,
+        applied,
+        logs.nodes,
+        run.window.start,
+    ));
+
     Recording {
         name: plan.name.clone(),
         kafka: kafka.version.name.clone(),
@@ -76,7 +84,7 @@ pub(crate) fn recording(
             fixes: kafka.fixes.iter().map(ToString::to_string).collect(),
         },
         actions,
-        disturbances: disturbance::find(plan, findings, applied, &responses, &events),
+        disturbances,
         observed: Observed {
             events: Some(events),
             values: measure(run, applied, logs.clients).values(&plan.spec, findings),

@@ -20,6 +20,7 @@ use isrlab_sim::history::{PartitionViolation, Recovery};
 use isrlab_sim::spec::{ClusterSpec, TimerPhases};
 use isrlab_sim::summary::RunSummary;
 
+use crate::compare::exited_broker;
 use crate::metadata::{PartitionMetadata, RecordedPartitionState};
 use crate::network::adapt_to_harness;
 use crate::{FaultStatus, RealRun};
@@ -57,6 +58,8 @@ struct TimedStep {
 #[derive(Default)]
 struct Steps {
     all: Vec<TimedStep>,
+    /// The brokers that exited without a fault. Only a simulation fills this.
+    exited: BTreeSet<i32>,
 }
 
 impl Steps {
@@ -119,6 +122,7 @@ impl Observer for Steps {
                     self.add(election.partition, at_ms, ControllerChange::Elected(leader));
                 }
             }
+            Event::Change(change) => self.exited.extend(exited_broker(change)),
             _ => {}
         }
     }
@@ -133,6 +137,8 @@ pub struct RequiredEvents<'a> {
     pub violation: Option<PartitionViolation>,
     /// The steps that lead to `violation` and that remain if the defect is fixed, and how often each must occur.
     required_steps: BTreeMap<ControllerChange, usize>,
+    /// The brokers that exit without a fault in the simulation with the scenario's seed.
+    predicted_exits: BTreeSet<i32>,
 }
 
 impl<'a> RequiredEvents<'a> {
@@ -190,6 +196,7 @@ impl<'a> RequiredEvents<'a> {
             simulated,
             violation,
             required_steps: steps,
+            predicted_exits: first_steps.exited,
         })
     }
 
@@ -199,7 +206,8 @@ impl<'a> RequiredEvents<'a> {
         let summary = self.summarise(run, &steps);
         let mut missed = self.missed_faults(run);
         let disturbances = &run.recording.disturbances;
-        let is_disturbed = !disturbances.is_empty() || !run.exited.is_empty() || !missed.is_empty();
+        let exits = self.unpredicted_exits(run);
+        let is_disturbed = !disturbances.is_empty() || !exits.is_empty() || !missed.is_empty();
         if summary.records_acked == 0 && self.simulated.records_acked > 0 {
             missed.push("no record was acknowledged".to_owned());
         }
@@ -231,10 +239,7 @@ impl<'a> RequiredEvents<'a> {
             }
         }
 
-        let exited = run
-            .exited
-            .iter()
-            .map(|id| format!("see {id}.log and {id}.out"));
+        let exited = exits.iter().map(|id| format!("see {id}.log and {id}.out"));
         for (fact, reasons) in [
             (Fact::ProcessEnded, exited.collect()),
             (Fact::SlowMachine, disturbances.clone()),
@@ -248,6 +253,11 @@ impl<'a> RequiredEvents<'a> {
             }
         }
         record
+    }
+
+    /// Returns the nodes that exited without a fault, although the simulation keeps them running.
+    fn unpredicted_exits(&self, run: &RealRun) -> BTreeSet<i32> {
+        &run.exited - &self.predicted_exits
     }
 
     /// Gives a real run the summary of a simulated one, so that the same checks apply.
@@ -289,6 +299,14 @@ impl<'a> RequiredEvents<'a> {
             history.excuse_recovery(reason);
         }
 
+        // A broker that has given up stays down, like one that a fault has stopped. The real events lack its exit.
+        if history.recovery == Recovery::Violated
+            && simulated.history.recovery == Recovery::FaultActive
+            && !run.exited.is_disjoint(&self.predicted_exits)
+        {
+            history.excuse_recovery(Recovery::FaultActive);
+        }
+
         count_changes(&mut summary, run, steps);
         summary
     }
@@ -317,7 +335,7 @@ impl<'a> RequiredEvents<'a> {
                 !state.adding.is_empty() && state.isr.len() == state.replicas.len();
             (state.leader.is_none() || could_complete) && state.replicas.iter().all(is_live)
         };
-        run.exited.is_empty()
+        self.unpredicted_exits(run).is_empty()
             && run
                 .metadata
                 .iter()
@@ -627,5 +645,31 @@ mod tests {
                 "{holds}"
             );
         }
+    }
+
+    /// Broker 2 cannot reach the controller after its restart, so its registration times out.
+    #[test]
+    fn only_an_exit_that_the_simulation_lacks_leaves_a_run_incomplete() {
+        let text = "title = 't'\nduration = '120s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2, 3] }]\n\
+                    producer = [{ name = 'p', rate = '1/s' }]\n\
+                    fault = [{ name = 'cut', kind = 'partition', from = 2, to = 'controller', at = '1s', for = '90s' },\n\
+                    { name = 'crash', kind = 'crash', broker = 2, at = '2s', restart.after = '1s' }]";
+        let cell = real_cell(Scenario::parse(text, "t").unwrap());
+        let trigger = RequiredEvents::new(&cell, || false).unwrap();
+
+        let exit_code = |exited| {
+            let mut run = clean_run(PartitionMetadata::new(&[1, 2, 3]), Vec::new());
+            run.faults
+                .extend(cell.spec.faults.iter().map(|fault| FaultResult {
+                    name: fault.name.clone(),
+                    at_ms: Some(0),
+                    status: FaultStatus::Applied,
+                }));
+            run.exited = [exited].into();
+            run.findings
+                .decide_recovery(&[PartitionIndex(0)], SimTime::from_secs(120));
+            trigger.judge(&run).outcome().exit_code() as u8
+        };
+        assert_eq!([2, 3].map(exit_code), [0, 3]);
     }
 }

@@ -24,6 +24,7 @@ use isrlab_scenarios::{RuleFile, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, FailoverCause, FaultEffect};
 use serde_json::Value;
+pub(crate) use simulate::exited_broker;
 
 use crate::Result;
 use crate::build::RealFix;

@@ -185,12 +185,8 @@ impl Observer for Collector {
 
 impl Collector {
     fn on_change(&mut self, at_ms: i64, change: &Change) {
-        use BrokerChangeKind::{Halted, RegistrationTimedOut};
-
-        if let Change::Broker(change) = change
-            && matches!(change.kind, Halted | RegistrationTimedOut)
-        {
-            self.measured.exited.insert(change.broker);
+        if let Some(broker) = exited_broker(change) {
+            self.measured.exited.insert(broker);
         } else if let Some(event) = recorded(change) {
             self.events.push((at_ms, event));
         }
@@ -306,6 +302,20 @@ impl Collector {
             }
             _ => {}
         }
+    }
+}
+
+/// Returns the broker whose process ends without a fault in this change.
+pub(crate) fn exited_broker(change: &Change) -> Option<i32> {
+    use BrokerChangeKind::{Halted, RegistrationTimedOut, StartFailed};
+
+    match change {
+        Change::Broker(change)
+            if matches!(change.kind, Halted | RegistrationTimedOut | StartFailed) =>
+        {
+            Some(change.broker)
+        }
+        _ => None,
     }
 }
 
