@@ -1,6 +1,8 @@
 //! Compares the simulator and the log reader with recordings of real clusters.
 
+mod agreement;
 mod blind;
+mod corrections;
 mod incidents;
 mod new_disk;
 mod plans;

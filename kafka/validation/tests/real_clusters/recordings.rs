@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use isrlab_logs::{Author, MembershipChange};
+use isrlab_protocol::Profile;
 use isrlab_scenarios::{OutsideFiles, Scenario};
-use isrlab_validation::compare::{Prediction, PredictionRow};
-use isrlab_validation::recording::{RecordedEvent, Recording, Startup};
+use isrlab_validation::compare::{Prediction, PredictionRow, values};
+use isrlab_validation::recording::{RecordedEvent, Recording, ResultValues, Startup};
 use isrlab_validation::{Version, read};
 use snapbox::{Data, assert_data_eq};
 
@@ -21,13 +22,31 @@ pub(crate) struct RecordedRun {
 }
 
 impl RecordedRun {
-    fn predict(&self, threads: usize, is_stopped: bool) -> Option<Prediction> {
-        let Recording { kafka, setup, .. } = &self.recording;
-        let profile = kafka.parse::<Version>().unwrap().profile;
+    /// Returns the profile of its version. A name that ends in `-zk` selects ZooKeeper instead of KRaft.
+    fn profile(&self) -> Profile {
+        let kafka = &self.recording.kafka;
+        if self.id.ends_with("-zk") {
+            Profile::covering_name(&format!("{kafka}-zk")).unwrap()
+        } else {
+            kafka.parse::<Version>().unwrap().profile
+        }
+    }
+
+    /// Returns the real results, with the same names as those of a seed.
+    pub(crate) fn values(&self) -> ResultValues {
+        let spec = self.scenario.cluster_spec(&self.profile()).unwrap();
+        values(
+            &spec,
+            self.recording.setup.warm_up_ms,
+            &self.recording.observed,
+        )
+    }
+
+    pub(crate) fn predict(&self, threads: usize, is_stopped: bool) -> Option<Prediction> {
         Prediction::new(
             &self.scenario,
-            &profile,
-            setup,
+            &self.profile(),
+            &self.recording.setup,
             threads,
             &AtomicBool::new(is_stopped),
         )
@@ -76,7 +95,7 @@ fn scenario_of(group: &str, name: &str) -> Scenario {
     }
 }
 
-fn load(group: &str, id: &str) -> RecordedRun {
+pub(crate) fn load(group: &str, id: &str) -> RecordedRun {
     let json = read(&folder(group).join(format!("{id}.json"))).unwrap();
     let recording: Recording = serde_json::from_str(&json).unwrap();
     RecordedRun {
@@ -187,6 +206,7 @@ fn the_summary_has_the_tally_of_every_table() {
         "misses",
         "rule",
         "new-disk",
+        "corrections",
         "versions",
         "faults",
         "outcomes",

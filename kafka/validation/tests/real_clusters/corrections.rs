@@ -1,0 +1,66 @@
+//! The simulator must keep predicting the harm of the runs with which it was corrected.
+
+use isrlab_validation::compare::SEEDS;
+use itertools::Itertools;
+
+use crate::agreement::{Harm, waits_by_outcome};
+use crate::recordings::{assert_is_documented, load};
+
+const GROUP: &str = "corrections";
+/// The seeds that must match a run whose harm follows from its faults.
+const MOST: usize = SEEDS / 2 + 1;
+/// The seeds that must match a run whose harm depends on a race.
+const SOME: usize = 1;
+
+/// Prints how many seeds match the run, and what all seeds give.
+fn assert_matches(id: &str, seeds_min: usize) {
+    let run = load(GROUP, id);
+    let real = Harm::of(&run.values());
+    let prediction = run.predict(1, false).unwrap();
+    let seeds = prediction.seeds().iter().map(Harm::of).collect_vec();
+
+    let count = real.count_matches(&seeds);
+    println!(
+        "{id}: {count} of {SEEDS} seeds match {} | {} ms",
+        real.outcome, real.wait_ms
+    );
+    for (outcome, waits_ms) in waits_by_outcome(&seeds) {
+        let (shortest, longest) = (waits_ms[0], waits_ms[waits_ms.len() - 1]);
+        println!(
+            "  {} seeds: {outcome} | {shortest} to {longest} ms",
+            waits_ms.len()
+        );
+    }
+    assert!(count >= seeds_min, "{id}: at least {seeds_min} must match");
+}
+
+#[test]
+fn an_isr_change_waits_for_the_old_controller() {
+    assert_matches("hung-controller-between-pauses-4.4.0", MOST);
+}
+
+#[test]
+fn a_voter_without_pre_vote_deposes_the_active_controller() {
+    assert_matches("one-link-fails-3.9.2", MOST);
+}
+
+#[test]
+fn a_broker_exits_within_its_old_zookeeper_session() {
+    assert_matches("zookeeper-crash-and-restart-3.5.2-zk", MOST);
+}
+
+#[test]
+fn a_restarted_leader_remembers_one_batch() {
+    assert_matches("follower-hangs-leader-restarts-3.9.2", SOME);
+}
+
+#[test]
+fn a_new_disk_can_be_reported_before_the_unfencing() {
+    assert_matches("empty-volume-in-rolling-restart-4.4.0", SOME);
+}
+
+#[test]
+#[ignore = "slow: .ci/full searches"]
+fn corrections_have_their_documented_results() {
+    assert_is_documented(GROUP);
+}
