@@ -9,7 +9,7 @@ const WAIT_MARGIN_PERCENT: u64 = 25;
 const WAIT_MIN_MS: u64 = 1_000;
 
 /// The results of a real run or a seed that the rule compares.
-#[derive(Clone, Debug)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct Harm {
     /// Two cells of a table: the leaders, and whether records were lost, failed or duplicated.
     pub outcome: String,

@@ -3,29 +3,16 @@
 use std::cmp::Reverse;
 use std::path::Path;
 
-use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, values};
 use isrlab_validation::recording::{Recording, ResultValues, Setup};
 use isrlab_validation::{RealRunPlan, Version, read, write};
 use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
-use crate::recordings::{RecordedRun, assert_is_documented, folder, stored};
+use crate::recordings::{RecordedRun, assert_is_documented, folder, scenarios, stored};
 
 const GROUP: &str = "twenty";
 const KAFKA: &str = "4.4.0";
-
-fn scenarios() -> Vec<Scenario> {
-    let paths = folder(GROUP)
-        .read_dir()
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
-    let paths = paths.filter(|path| path.extension().is_some_and(|end| end == "toml"));
-    paths
-        .sorted()
-        .map(|path| Scenario::from_path(path, OutsideFiles::Refuse).unwrap())
-        .collect()
-}
 
 /// Returns three cells of a table: the leaders, the final ISRs, and the harm to records.
 fn outcome(run: &ResultValues) -> String {
@@ -72,7 +59,7 @@ fn write_predictions(recording: &Path, version: &Version) {
          | --- | --- | --- | --- | --- | --- |\n",
         startup.broker_ms, startup.controller_ms
     );
-    for scenario in scenarios() {
+    for scenario in scenarios(GROUP) {
         let prediction = Prediction::new(&scenario, &version.profile, &setup, 1, &false.into());
         page += &predicted_lines(scenario.name(), prediction.unwrap().unwrap().seeds());
     }
@@ -125,7 +112,7 @@ fn score(predictions: &str, runs: &[(String, ResultValues)]) -> String {
 #[test]
 fn the_harness_runs_the_scenarios_as_they_are_written() {
     let version = KAFKA.parse().unwrap();
-    for scenario in scenarios() {
+    for scenario in scenarios(GROUP) {
         let notes = RealRunPlan::new(&scenario, &version).unwrap().notes;
         assert!(notes.is_empty(), "{}: {notes:?}", scenario.name());
     }
@@ -181,7 +168,7 @@ fn the_twenty_runs_have_their_documented_results() {
     );
     assert_eq!(
         runs.len(),
-        scenarios().len(),
+        scenarios(GROUP).len(),
         "each scenario needs one recording"
     );
     let predictions = read(&folder(GROUP).join("predictions.md")).unwrap();

@@ -2,6 +2,7 @@
 
 mod agreement;
 mod blind;
+mod controller;
 mod corrections;
 mod incidents;
 mod new_disk;

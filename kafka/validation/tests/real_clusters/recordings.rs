@@ -10,6 +10,7 @@ use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_validation::compare::{Prediction, PredictionRow, values};
 use isrlab_validation::recording::{RecordedEvent, Recording, ResultValues, Startup};
 use isrlab_validation::{Version, read};
+use itertools::Itertools;
 use snapbox::{Data, assert_data_eq};
 
 use crate::in_repository;
@@ -80,6 +81,19 @@ fn run_ids(folder: &Path) -> BTreeSet<String> {
         .map(|entry| entry.unwrap().path())
         .filter(|path| path.extension().is_some_and(|end| end == "json"))
         .map(|path| path.file_stem().unwrap().display().to_string())
+        .collect()
+}
+
+/// Returns the scenarios in the folder of a group, sorted by name.
+pub(crate) fn scenarios(group: &str) -> Vec<Scenario> {
+    let paths = folder(group)
+        .read_dir()
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let paths = paths.filter(|path| path.extension().is_some_and(|end| end == "toml"));
+    paths
+        .sorted()
+        .map(|path| Scenario::from_path(path, OutsideFiles::Refuse).unwrap())
         .collect()
 }
 
