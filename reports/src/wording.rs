@@ -9,7 +9,7 @@ use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::ConfidenceInterval;
 use isrlab_runner::{
-    Check, CheckKind, Excuse, Gap, Measurement, Observed, Side, Statistic, Violation,
+    Check, CheckKind, Excuse, Measurement, Observed, Side, Statistic, Violation,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
@@ -303,7 +303,6 @@ fn verb(check: &Check) -> &'static str {
     match (check.kind, check.result, check.excuse) {
         (Start | Completion | Premise | Settling | Harm | UncoveredHarm, ..) | (_, Noted, _) => "",
         (Fault, Held, _) => " happened",
-        (Fault, NotTested(Gap::WholeFault), _) => " happened only in part",
         (Fault, ..) => " never happened",
         (Part, Held, _) => " took part",
         (Part, _, Some(_)) => " need not take part",

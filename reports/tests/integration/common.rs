@@ -360,7 +360,6 @@ pub(crate) fn summary() -> RunSummary {
         },
         exercised: Exercised {
             idle_faults: Default::default(),
-            partial_faults: Vec::new(),
             has_throttle: false,
             has_reassigned: false,
             has_cancelled_reassignment: false,

@@ -44,8 +44,6 @@ pub enum Gap {
     Records,
     /// The fault that the check is about did not happen.
     Fault,
-    /// The fault that the check is about spared some of its brokers.
-    WholeFault,
     /// The expectation describes a built-in scenario, which the command has changed.
     ScenarioChanged,
     /// This command can never test it. For example, a search has replaced the faults that it is about.
@@ -215,10 +213,7 @@ impl Observation {
 
     /// Whether it was not tested because of the timing of its seed. Another seed that tests it is enough.
     pub fn was_missed_by_seed(&self) -> bool {
-        matches!(
-            self.result,
-            Observed::NotTested(Gap::Records | Gap::Fault | Gap::WholeFault)
-        )
+        matches!(self.result, Observed::NotTested(Gap::Records | Gap::Fault))
     }
 
     /// Returns the setting that allows the violation, such as `acks=1`.

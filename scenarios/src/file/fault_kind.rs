@@ -37,6 +37,7 @@ pub enum FaultKind {
     #[schemars(extend("x-clause" = "{broker} loses power"))]
     PowerLoss,
     /// Like `crash`, but the broker starts again with empty logs and a new directory id.
+    /// A stopped broker loses its disk too, and this fault's `restart.after` replaces its planned restart.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} loses its disk"))]
     DiskLoss,

@@ -442,8 +442,6 @@ pub struct Exercised {
     pub faults: Vec<(String, u64)>,
     /// Why a fault was never applied, as a clause, by its name.
     pub idle_faults: BTreeMap<String, String>,
-    /// The names of the faults that destroyed some disks, but each time spared the disk of a stopped broker.
-    pub partial_faults: Vec<String>,
     /// Runs of the ISR check with at least one follower in the ISR.
     pub isr_checks: u64,
     /// Fetches by a replica outside the ISR.

@@ -86,8 +86,6 @@ pub(super) struct Fault {
     broker_stream: Option<RandomStream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
-    /// The number of those that were to destroy several disks, but spared the disk of a stopped broker.
-    pub applied_in_part: u64,
     /// The occurrences whose brokers were all stopped. Each has an effect only if a broker starts in time.
     dormant: Vec<DormantOccurrence>,
     /// Why an occurrence had no effect, such as "the broker was not running". Only the first reason is kept.
@@ -119,7 +117,6 @@ impl Fault {
                 .has_random_broker()
                 .then(|| streams.stream(&spec.name, "broker")),
             applied: 0,
-            applied_in_part: 0,
             dormant: Vec::new(),
             obstacle: None,
             first_end: None,
@@ -572,9 +569,6 @@ impl Cluster {
             },
         );
 
-        let has_stopped_broker = brokers
-            .iter()
-            .any(|&broker| !self.brokers[broker].is_running());
         self.environment.monitor.end_actions(now);
         let mut applied = Applied {
             fault,
@@ -624,10 +618,6 @@ impl Cluster {
         if has_effect {
             self.last_fault = Some(now);
             self.faults[fault].applied += 1;
-            // A broker that is already down is as unavailable as after a crash, but it keeps its records.
-            if spec.effect.stop() == Some(Stop::DiskLoss) && has_stopped_broker {
-                self.faults[fault].applied_in_part += 1;
-            }
         } else if lacks_broker {
             self.faults[fault].obstacle.get_or_insert(NONE_RUNNING);
         } else {
@@ -749,7 +739,10 @@ impl Cluster {
                     let applied = self.apply_to_broker(index, fault, affected, observer);
                     self.propagate(observer);
                     has_effect |= applied;
-                    if applied && was_running && spec.effect.stop().is_some() {
+                    // A stopped broker that loses its disk counts as stopped by this fault from now on.
+                    let how = spec.effect.stop();
+                    let stops = how.is_some_and(|how| was_running || how == Stop::DiskLoss);
+                    if applied && stops {
                         let broker = self.spec.brokers[affected].id;
                         observer.emit(now, Evidence::StoppedByFault { broker });
                         stopped.push(affected);
@@ -762,6 +755,10 @@ impl Cluster {
                             self.never_restarted.remove(&affected);
                         }
                     }
+                }
+
+                if spec.effect.stop() == Some(Stop::DiskLoss) {
+                    self.lose_disks_of_dedicated_voters(&spec.name);
                 }
                 has_effect
             }
@@ -800,6 +797,16 @@ impl Cluster {
             FaultEffect::ShareWrites { group, fault, .. } => {
                 self.share_groups[group].start_write_fault(fault);
                 true
+            }
+        }
+    }
+
+    /// Empties the disks of the dedicated voters in the rack of the fault with this `name`, even if they are stopped.
+    fn lose_disks_of_dedicated_voters(&mut self, name: &String) {
+        let quorum = &self.spec.quorum;
+        for voter in &quorum.voters {
+            if voter.faults.contains(name) {
+                self.quorum.on_disk_loss(quorum, &voter.node);
             }
         }
     }
@@ -956,10 +963,11 @@ impl Cluster {
                 .resets
                 .get_or_insert_default();
         }
-        let has_effect = self.broker(affected, observer, |broker, cx| {
+        let was_running = self.broker(affected, observer, |broker, cx| {
             broker.crash(disk, restart_after, cx)
         });
-        if has_effect && how == Stop::DiskLoss {
+        let loses_disk = how == Stop::DiskLoss;
+        if loses_disk {
             let node = Node::Broker(self.spec.brokers[affected].id);
             self.quorum.on_disk_loss(&self.spec.quorum, &node);
         }
@@ -969,7 +977,7 @@ impl Cluster {
         if loses_power {
             self.deliver_notifications(&mut event::NoObserver);
         }
-        has_effect || loses_power
+        was_running || loses_power || loses_disk
     }
 
     /// Ends the oldest active occurrence of a fault.

@@ -101,12 +101,6 @@ impl Cluster {
             .filter(|(_, (_, count))| *count == 0)
             .map(|(fault, (name, _))| (name.clone(), fault.why_idle()))
             .collect();
-        summary.exercised.partial_faults = self
-            .faults
-            .iter()
-            .filter(|fault| fault.applied > 0 && fault.applied == fault.applied_in_part)
-            .map(|fault| fault.spec.name.clone())
-            .collect();
         summary
     }
 

@@ -106,15 +106,13 @@ fn a_fault_slows_a_stopped_broker_only_if_that_starts_in_time() {
 }
 
 #[test]
-fn a_loss_of_disks_that_spares_a_stopped_broker_is_incomplete() {
+fn a_fault_happens_although_one_of_its_brokers_is_stopped() {
     let lab = lab();
     let faults =
         "fault = [{ name = 'down', kind = 'crash', broker = 3, at = '1s', restart.after = '3s' },
         { name = 'disks', kind = 'disk-loss', brokers = [2, 3], at = '2s', restart.after = '1s' }]";
     write_scenario(&lab, faults);
-    replay(&lab, "s.toml")
-        .code(3)
-        .out_has("happened only in part");
+    replay(&lab, "s.toml").out_lacks("happened");
 
     // A crash needs its brokers to be down, and they are.
     write_scenario(&lab, &faults.replace("disk-loss", "crash"));
