@@ -1,11 +1,13 @@
-//! Builds the stored records and the retention of each topic.
+//! Builds the stored records, the retention and the flush policy of each topic.
 //!
 //! The *stored records* are in the logs at time 0, and the key `size` gives their bytes. *Retention* deletes
 //! old segments of a log. A topic's own setting takes precedence over the brokers' `log.*` setting.
 
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::node::CLOCK_AT_START_MS;
-use isrlab_sim::spec::{ClusterSpec, Retention, StorageSpec};
+use isrlab_protocol::value::MILLIS_MAX;
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::spec::{ClusterSpec, FlushPolicy, Retention, StorageSpec};
 
 use super::{Blueprint, set};
 use crate::file::{ClusterSettings, Topic};
@@ -58,9 +60,31 @@ pub(super) fn apply(
             record_bytes,
             retention: retention(table, settings),
             max_message_bytes: table.max_message_bytes.map(Into::into),
+            flush: flush_policy(table, settings),
         };
     }
     Ok(())
+}
+
+/// Returns when the replicas of a topic flush their logs (`KafkaConfig.logFlushIntervalMs`).
+fn flush_policy(table: &Topic, settings: &ClusterSettings) -> FlushPolicy {
+    // Kafka writes "never" as the largest `long`.
+    let finite =
+        |millis: u64| (millis < MILLIS_MAX as u64).then(|| SimDuration::from_millis(millis));
+    let records = table
+        .flush_messages
+        .or(settings.log_flush_interval_messages);
+    let check_ms = settings
+        .log_flush_scheduler_interval_ms
+        .map(|millis| millis.0);
+    let age = table.flush_ms.or(settings.log_flush_interval_ms);
+    let age_ms = age.map(|millis| millis.0).or(check_ms);
+
+    FlushPolicy {
+        records: records.filter(|&records| records < i64::MAX),
+        age: age_ms.and_then(finite),
+        check_interval: check_ms.and_then(finite),
+    }
 }
 
 /// Returns the retention of a topic; `None` if it has no limit. As in Kafka, the setting with the finest unit counts.

@@ -75,6 +75,8 @@ pub(crate) fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
         "log.retention.hours" => vec!["log.retention.minutes", "log.retention.ms", "retention.ms"],
         "log.roll.hours" => vec!["log.roll.ms", "segment.ms"],
         "message.max.bytes" => vec!["max.message.bytes"],
+        "log.flush.interval.messages" => vec!["flush.messages"],
+        "log.flush.interval.ms" => vec!["flush.ms"],
         "log.roll.ms" => vec!["segment.ms"],
         "log.retention.minutes" => vec!["log.retention.ms", "retention.ms"],
         // A topic or share group config is usually named like the broker config, without `log.` or `group.`.

@@ -139,8 +139,8 @@ pub struct Fault {
     /// a replacement and a mirror.
     #[serde(rename = "restart.after")]
     pub restart_after: Option<NonZeroDuration>,
-    /// Records that were appended this long before the power loss, or later, are lost. Default:
-    /// `"30s"`.
+    /// Records that were appended this long before the power loss, or later, are lost, unless
+    /// `flush.messages` or `flush.ms` has flushed them. Default: `"30s"`.
     pub unflushed: Option<Duration>,
     /// Additional time for each request, message or write. Default: none.
     pub extra: Option<NonZeroDuration>,

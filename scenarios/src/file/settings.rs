@@ -181,6 +181,18 @@ pub(crate) struct ClusterSettings {
     #[serde(rename = "log.roll.hours")]
     #[schemars(range(min = 1))]
     pub log_roll_hours: Option<i32>,
+    /// The default of `flush.messages`. Default: no limit.
+    #[serde(rename = "log.flush.interval.messages")]
+    #[schemars(range(min = 1, max = i64::MAX))]
+    pub log_flush_interval_messages: Option<i64>,
+    /// The default of `flush.ms`. Default: `log.flush.scheduler.interval.ms`.
+    #[serde(rename = "log.flush.interval.ms")]
+    pub log_flush_interval_ms: Option<Millis<0, { i64::MAX }>>,
+    /// How often a broker checks `flush.ms`.
+    ///
+    /// Without this setting, `flush.ms` and `log.flush.interval.ms` have no effect. Default: never.
+    #[serde(rename = "log.flush.scheduler.interval.ms")]
+    pub log_flush_scheduler_interval_ms: Option<Millis<1, { i64::MAX }>>,
     /// The default codec of topics. Here it only affects timestamps. Default: `"producer"`.
     #[serde(rename = "compression.type")]
     pub compression_type: Option<TopicCompression>,

@@ -75,6 +75,18 @@ pub struct Topic {
     /// first batch. Default: from `[settings]`.
     #[serde(rename = "segment.ms")]
     pub segment_ms: Option<Millis<1, { i64::MAX }>>,
+    /// A replica flushes its log once it has this many unflushed records.
+    ///
+    /// A `power-loss` keeps flushed records. A flush takes no time. Default: from `[settings]`.
+    #[serde(rename = "flush.messages")]
+    #[schemars(range(min = 1, max = i64::MAX))]
+    pub flush_messages: Option<i64>,
+    /// A replica flushes its log if its last flush is this old.
+    ///
+    /// Brokers check that only every `log.flush.scheduler.interval.ms`, which is never by default.
+    /// Default: from `[settings]`.
+    #[serde(rename = "flush.ms")]
+    pub flush_ms: Option<Millis<0, { i64::MAX }>>,
     /// Whether the leader has long led at time 0, or was just elected.
     ///
     /// Every replica is in the ISR. An established leader's followers are caught up. An elected

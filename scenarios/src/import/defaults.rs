@@ -23,13 +23,16 @@ const IDEMPOTENCE: &str = "enable.idempotence";
 const DELIVERY_TIMEOUT: &str = "delivery.timeout.ms";
 
 /// The defaults of `KafkaConfig` that the description of their key does not give as a number.
-const OTHER_BROKER_DEFAULTS: [(&str, i64); 10] = [
+const OTHER_BROKER_DEFAULTS: [(&str, i64); 13] = [
     ("group.share.max.delivery.count.limit", 10),
     ("group.share.max.partition.max.record.locks", 4_000),
     ("group.share.max.record.lock.duration.ms", 60_000),
     ("group.share.min.delivery.count.limit", 2),
     ("group.share.min.partition.max.record.locks", 100),
     ("group.share.min.record.lock.duration.ms", 15_000),
+    ("log.flush.interval.messages", i64::MAX),
+    ("log.flush.interval.ms", i64::MAX),
+    ("log.flush.scheduler.interval.ms", i64::MAX),
     ("log.message.timestamp.before.max.ms", i64::MAX),
     ("log.message.timestamp.difference.max.ms", i64::MAX),
     ("log.retention.bytes", -1),

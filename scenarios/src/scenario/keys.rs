@@ -124,7 +124,12 @@ pub(crate) fn tables<'a>(file: &'a mut Value, section: &str) -> Vec<(String, &'a
 pub(crate) fn is_default_of(setting: &str, key: &str) -> bool {
     setting == key
         || setting.strip_prefix("log.") == Some(key)
-        || (setting, key) == ("message.max.bytes", "max.message.bytes")
+        || matches!(
+            (setting, key),
+            ("message.max.bytes", "max.message.bytes")
+                | ("log.flush.interval.messages", "flush.messages")
+                | ("log.flush.interval.ms", "flush.ms")
+        )
 }
 
 /// Returns the name of a setting that these tables share.

@@ -409,3 +409,47 @@ fn impossible_storage_is_refused() {
         assert!(error.contains(message), "{error}");
     }
 }
+
+#[test]
+fn a_power_loss_keeps_the_flushed_records() {
+    // The records arrive at 0.05 s, 0.15 s and so on, up to 9.45 s.
+    let text = "title = 't'\nduration = '30s'\nbrokers = 2\ntimer.phases = 'fixed'\n\
+        topic = [{ name = 't', replicas = [1, 2] }]\n\
+        producer = [{ name = 'p', arrivals = { rate = '10/s', first = '50ms', until = '9.5s' } }]\n\
+        fault = [{ name = 'f', kind = 'power-loss', brokers = 'all', at = '9.9s', restart.after = '1s' }]";
+
+    for (settings, lost) in [
+        ("", 95),
+        ("log.flush.interval.messages=1", 0),
+        ("log.flush.interval.messages=30", 5),
+        (
+            "log.flush.interval.messages=1 topic.t.flush.messages=40",
+            15,
+        ),
+        ("log.flush.interval.messages=9223372036854775807", 95),
+        // Nothing checks the age.
+        ("log.flush.interval.ms=1000", 95),
+        ("log.flush.scheduler.interval.ms=1000", 5),
+        (
+            "log.flush.scheduler.interval.ms=1000 log.flush.interval.ms=3500",
+            15,
+        ),
+        (
+            "log.flush.scheduler.interval.ms=1000 topic.t.flush.ms=7000",
+            25,
+        ),
+        (
+            "log.flush.scheduler.interval.ms=1000 topic.t.flush.ms=9223372036854775807",
+            95,
+        ),
+    ] {
+        let pairs: Vec<_> = settings
+            .split(' ')
+            .filter_map(|pair| pair.split_once('='))
+            .collect();
+        let scenario = isrlab_scenarios::Scenario::parse(text, "t.toml").unwrap();
+        let scenario = scenario.with_overrides(&pairs).unwrap();
+        let summary = crate::outcome::safe_run(&scenario, &scenario.profiles()[0], 1);
+        assert_eq!(summary.history.records.lost, lost, "{settings}");
+    }
+}

@@ -28,7 +28,7 @@ pub(crate) use lag::{Gaps, is_every_nth};
 pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};
 pub use phases::TimerPhases;
 pub use quorum::{QuorumSpec, Voter};
-pub use storage::{BatchLimits, Retention, StorageSpec};
+pub use storage::{BatchLimits, FlushPolicy, Retention, StorageSpec};
 pub use validate::SpecError;
 
 use crate::engine::{Distribution, SimDuration, SimTime};

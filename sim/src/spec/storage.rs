@@ -1,6 +1,6 @@
-//! The records that a topic has at time 0, and how long it keeps records.
+//! The records that a topic has at time 0, how long it keeps records, and when it flushes them.
 
-use super::{ReplicationSettings, TopicSpec};
+use super::{ClusterSpec, ReplicationSettings, TopicSpec};
 use crate::engine::SimDuration;
 use isrlab_protocol::Offset;
 pub use isrlab_protocol::node::Retention;
@@ -17,6 +17,31 @@ pub struct StorageSpec {
     pub retention: Option<Retention>,
     /// `max.message.bytes`; `None` for the brokers' `message.max.bytes`.
     pub max_message_bytes: Option<u32>,
+    /// When its replicas flush their logs.
+    pub flush: FlushPolicy,
+}
+
+/// When a broker flushes a log, so that a power loss keeps its records. The default leaves that to the operating system.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct FlushPolicy {
+    /// `flush.messages`, at least 1; `None` for no limit.
+    pub records: Option<Offset>,
+    /// `flush.ms`; `None` for no limit.
+    pub age: Option<SimDuration>,
+    /// `log.flush.scheduler.interval.ms`: the time between two checks of `age`, above 0. `None` for never.
+    pub check_interval: Option<SimDuration>,
+}
+
+impl ClusterSpec {
+    /// Whether a [`FlushPolicy`] can save records from a power loss. Otherwise a run need not follow the flushes.
+    pub(crate) fn has_relevant_flushes(&self) -> bool {
+        let loses_power = self
+            .faults
+            .iter()
+            .any(|fault| fault.effect.unflushed().is_some());
+        let flushes = |topic: &TopicSpec| topic.storage.flush != FlushPolicy::default();
+        loses_power && self.topics.iter().any(flushes)
+    }
 }
 
 /// The sizes in bytes above which a topic refuses a batch.

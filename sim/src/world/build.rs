@@ -8,6 +8,7 @@
 
 use super::addresses::Addresses;
 use super::fault::Fault;
+use super::flush::Flushes;
 use super::quorum::Quorum;
 use super::route::context;
 use super::{Cluster, view};
@@ -117,6 +118,7 @@ impl Cluster {
             may_defer: false,
             last_fault: None,
             never_restarted: Default::default(),
+            flushes: None,
             is_settling: false,
             faults: spec
                 .faults
@@ -138,6 +140,9 @@ impl Cluster {
         self.start_share_groups(spec, streams);
         self.keep_batch_sizes();
         self.set_throttles();
+        self.flushes = spec
+            .has_relevant_flushes()
+            .then(|| Flushes::new(spec, &self.brokers, streams));
 
         self.start_brokers(spec, streams);
         self.start_producers(spec, streams);

@@ -365,6 +365,15 @@ impl Cluster {
                 for fault in &mut self.faults {
                     fault.on_log_end(now, host, end);
                 }
+                if let Some(flushes) = &mut self.flushes {
+                    flushes.on_log_end(host, end, now);
+                }
+            }
+
+            if let Some(flushes) = &mut self.flushes
+                && let Event::Change(Change::Broker(change)) = &event
+            {
+                flushes.on_process(self.spec.broker_index(change.broker), change.kind, now);
             }
         }
 
@@ -936,7 +945,7 @@ impl Cluster {
         affected: BrokerIndex,
         observer: &mut dyn Observer,
     ) -> bool {
-        let surviving_ends;
+        let mut surviving_ends;
         let disk = match how {
             Stop::Shutdown => {
                 return self.broker(affected, observer, |broker, cx| {
@@ -944,10 +953,17 @@ impl Cluster {
                 });
             }
             Stop::PowerLoss(unflushed_time) => {
-                let last_flush = self.now() - unflushed_time;
+                let now = self.now();
+                let last_flush = now - unflushed_time;
                 let fault = &mut self.faults[index as usize];
                 fault.flush_before(last_flush);
                 surviving_ends = fault.ends_on_disk(affected);
+                if let Some(flushes) = &mut self.flushes {
+                    let flushed_ends = flushes.recovery_points(affected, now);
+                    for (end, flushed) in surviving_ends.iter_mut().zip(flushed_ends) {
+                        *end = flushed.max(*end);
+                    }
+                }
                 Disk::Flushed(&surviving_ends)
             }
             Stop::DiskLoss => Disk::Empty,

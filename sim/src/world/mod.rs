@@ -22,6 +22,7 @@ mod actions;
 mod addresses;
 mod build;
 mod fault;
+mod flush;
 mod lag;
 mod load;
 mod operator;
@@ -87,6 +88,8 @@ pub(crate) struct Cluster {
     last_fault: Option<SimTime>,
     /// The brokers whose latest stop by a fault has no restart.
     never_restarted: BTreeSet<BrokerIndex>,
+    /// The flushes that the topics' settings demand; `None` if they cannot matter in this run.
+    flushes: Option<flush::Flushes>,
     /// Whether the load has ended, so that the run only waits for its result.
     is_settling: bool,
     /// The scheduler, the network, the machines and the monitor.

@@ -107,7 +107,8 @@ impl Tracker {
             is_fenced: vec![false; brokers.len()],
             backlog_timer: BacklogTimer::new(spec.duration),
             lag_sampling: LagSampling::new(&spec.lag),
-            faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
+            faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records())
+                || spec.has_relevant_flushes(),
             ..Tracker::default()
         }
     }
