@@ -236,7 +236,7 @@ impl Backlog {
     }
 
     /// Returns the longest time for which the reader was behind without a break.
-    pub(crate) fn longest_time_behind(&self) -> SimDuration {
+    pub fn longest_time_behind(&self) -> SimDuration {
         self.growth.longest_period()
     }
 

@@ -105,6 +105,17 @@ pub struct PartitionLag {
     pub has_deleted: bool,
     /// The number of a mirror's task, from 0.
     pub task: u32,
+    /// How a share group has used its record locks.
+    pub locks: LockUsage,
+}
+
+/// How a share group has used the record locks of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub struct LockUsage {
+    /// The time in which the limit on locks kept a waiting fetch from committed records.
+    pub time_at_limit: SimDuration,
+    /// The most records that one fetch has locked.
+    pub largest_fetch: u64,
 }
 
 impl LagSummary {

@@ -24,7 +24,9 @@ pub use cut_short::{CutShort, LaggingReplica};
 pub use exposure::{Exposure, FaultExposure};
 pub(crate) use growth::Growth;
 pub use invariant::{InvariantResult, InvariantViolation};
-pub use lag::{FormulaViolation, LagCounts, LagSummary, PartitionLag, ReaderSummary, ShareCounts};
+pub use lag::{
+    FormulaViolation, LagCounts, LagSummary, LockUsage, PartitionLag, ReaderSummary, ShareCounts,
+};
 pub use metric::{METRICS, Metric, MetricId, MetricValue};
 pub use operation::{OperationSummary, StepUnit};
 pub use properties::PropertyHistory;

@@ -56,7 +56,7 @@ impl Cluster {
     fn summary(&self, now: SimTime) -> RunSummary {
         let mut summary = self.environment.monitor.summary(cluster_state!(self), now);
         for group in &self.share_groups {
-            group.add_counts(&mut summary.lag.groups);
+            group.add_counts(&mut summary.lag);
         }
 
         summary.last_fault = self.last_fault;

@@ -87,3 +87,25 @@ fn the_wait_for_an_old_controller_is_the_reason() {
     let reason = "The leader on broker 2 waited for the old controller, whose address it had kept";
     assert_eq!(reasons(&out), [reason]);
 }
+
+#[test]
+fn the_limit_on_record_locks_is_the_reason_only_if_members_wait_for_it() {
+    let limit =
+        "at the limit of 2,000 record locks in jobs-0 (group.share.partition.max.record.locks)";
+    let out = replay("lock-limit.toml");
+    assert!(
+        out.contains(limit) && out.contains("records (max.poll.records)"),
+        "{out}"
+    );
+
+    // The group keeps up, or is behind because its only member is too slow.
+    for setting in ["max.poll.records=40", "members=1"] {
+        let out = replay(&format!(
+            "lock-limit.toml --set share-group.workers.{setting}"
+        ));
+        assert!(
+            out.contains("jobs-0") && !out.contains("record locks in"),
+            "{out}"
+        );
+    }
+}

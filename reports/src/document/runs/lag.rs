@@ -11,7 +11,7 @@ use isrlab_protocol::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_runner::PlanResults;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Drained, ExcessRises, TaskState};
-use isrlab_sim::spec::{FaultEffect, PartitionAction};
+use isrlab_sim::spec::{FaultEffect, PartitionAction, ShareGroupSpec};
 use isrlab_sim::summary::{
     Backlog, BacklogState, LagCounts, LagSummary, PartitionLag, ReaderSummary,
 };
@@ -263,6 +263,70 @@ pub(crate) fn stalls(run: &RunDetails) -> Vec<String> {
         ))
     });
     clauses.collect()
+}
+
+/// Returns a clause for each share group that was behind in a partition because of the limit on record locks.
+pub(crate) fn lock_limits(run: &RunDetails) -> Vec<String> {
+    // A group also touches the limit while it waits for something else. So the limit must cover half of the time.
+    let is_limited = |partition: &&PartitionLag| {
+        let time_behind = partition.backlog.longest_time_behind();
+        !time_behind.is_zero() && partition.locks.time_at_limit * 2 >= time_behind
+    };
+
+    let readers = &run.end_of_load().lag.readers;
+    let clauses = run.spec.lag.share_groups.iter().filter_map(|group| {
+        let limited = readers
+            .get(&group.name)?
+            .partitions
+            .iter()
+            .filter(is_limited);
+        let worst = limited.max_by_key(|partition| partition.locks.time_at_limit)?;
+        Some(describe_lock_limit(run, group, worst))
+    });
+    clauses.collect()
+}
+
+/// Says how long a share group waited for record locks in a partition, and which settings decide that.
+fn describe_lock_limit(
+    run: &RunDetails,
+    group: &ShareGroupSpec,
+    partition: &PartitionLag,
+) -> String {
+    const OF_GROUP: &str = "share.partition.max.record.locks";
+    const OF_BROKERS: &str = "group.share.partition.max.record.locks";
+
+    let rules = group.settings.rules;
+    let limit = u64::from(group.settings.max_record_locks);
+    let setting = if rules.has_setting(OF_GROUP) {
+        OF_GROUP
+    } else {
+        OF_BROKERS
+    };
+    let waited = format!(
+        "the share group {} waited for {} at the limit of {} in {} ({setting})",
+        group.name,
+        time(SimTime::ZERO + partition.locks.time_at_limit),
+        human::counted(limit, "record lock"),
+        run.log.layout.partitions[partition.index]
+    );
+
+    // If the locks suffice for a fetch of each member, an unfinished record must have held up the later ones.
+    let partitions = run.spec.topics[group.topic].partitions.len() as u64;
+    let members = u64::from(group.members).div_ceil(partitions);
+    let largest_fetch = partition.locks.largest_fetch;
+    if largest_fetch * members <= limit {
+        return format!("{waited}, which counts from the oldest unfinished record");
+    }
+
+    let fetch_setting = if rules.fetch_has_record_limit() {
+        "max.poll.records"
+    } else {
+        "max.partition.fetch.bytes"
+    };
+    format!(
+        "{waited}, while a single fetch locked up to {} ({fetch_setting})",
+        human::counted(largest_fetch, "record")
+    )
 }
 
 /// Returns a clause for each reason why share groups never completed some records.

@@ -216,6 +216,7 @@ fn events(results: &PlanResults, details: &Details) -> Section {
         incidents::broker_timeout(details),
         incidents::rare_heartbeats(details),
         details.clauses(lag::stalls),
+        details.clauses(lag::lock_limits),
         lag::unprocessed(details)
     );
     let of_run = clauses.map(|clause| human::joined(run.trim_start(), ", ", &clause));

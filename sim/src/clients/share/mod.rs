@@ -23,7 +23,7 @@ use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
 use crate::event::reader::{ReaderPartition, ShareView};
 use crate::hardware::scheduled::{NodeId, ShareEvent};
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
-use crate::summary::ShareCounts;
+use crate::summary::LagSummary;
 use isrlab_protocol::Offset;
 use isrlab_protocol::controller::PartitionIndex;
 
@@ -131,9 +131,15 @@ impl ShareGroup {
             .map(|partition| (partition.index.index(), partition.first_needed()))
     }
 
-    pub(crate) fn add_counts(&self, total: &mut ShareCounts) {
+    pub(crate) fn add_counts(&self, summary: &mut LagSummary) {
         for partition in &self.partitions {
-            total.add(&partition.counts);
+            summary.groups.add(&partition.counts);
+        }
+
+        if let Some(reader) = summary.readers.get_mut(&self.spec.name) {
+            for (lag, partition) in reader.partitions.iter_mut().zip(&self.partitions) {
+                lag.locks = partition.locks;
+            }
         }
     }
 

@@ -23,7 +23,15 @@ impl Partition {
         broker: BrokerIndex,
         cx: &mut ClientContext<'_>,
     ) -> Option<Range<Offset>> {
-        if self.refresh_leader(cx) != Some(broker) || !self.leader.can_acquire() {
+        if self.refresh_leader(cx) != Some(broker) {
+            return None;
+        }
+
+        let can_acquire = self.leader.can_acquire();
+        self.count_time_at_limit(cx.now);
+        if !can_acquire {
+            let has_records = self.leader.next_fetch_offset() < self.log.high_watermark;
+            self.refused_at = has_records.then_some(cx.now);
             return None;
         }
         self.awaits_reset = false;
@@ -38,6 +46,15 @@ impl Partition {
         // the new records below it: `SharePartition.updateCacheAndOffsets` never lowers an offset.
         let from = self.leader.next_fetch_offset();
         (from >= self.log_start()).then_some(from..self.log.high_watermark)
+    }
+
+    /// Counts the time since the previous read, if the limit on locks refused that read.
+    fn count_time_at_limit(&mut self, now: SimTime) {
+        if let Some(refused_at) = self.refused_at.take() {
+            // A fetch reads again by its deadline. A longer gap has another reason, such as a stopped leader.
+            let longest_wait = self.spec.client.consumer.longest_wait();
+            self.locks.time_at_limit += (now - refused_at).min(longest_wait);
+        }
     }
 
     /// Returns the size of the records at these offsets in the leader's log.
@@ -89,6 +106,9 @@ impl Partition {
         let Some(last) = acquired.last().map(|locked| locked.range.last) else {
             return;
         };
+
+        let locked_records = acquired.iter().map(|locked| locked.range.len() as u64);
+        self.locks.largest_fetch = self.locks.largest_fetch.max(locked_records.sum());
 
         // The response has whole batches, even if the member gets only a part of one.
         let sent = fetched.first..batch_last(last) + 1;

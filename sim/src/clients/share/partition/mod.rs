@@ -20,7 +20,7 @@ use crate::event::Event;
 use crate::event::reader::{Handback, ReaderPartition, SharePartitionEvent, ShareView};
 use crate::hardware::scheduled::{Scheduled, ShareEvent};
 use crate::spec::{ShareGroupSpec, WriteFault};
-use crate::summary::ShareCounts;
+use crate::summary::{LockUsage, ShareCounts};
 use isrlab_protocol::client::OffsetReset;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{Generation, Replica};
@@ -148,6 +148,9 @@ pub(super) struct Partition {
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub counts: ShareCounts,
+    pub locks: LockUsage,
+    /// The time of the latest read, if the limit on locks kept it from committed records.
+    refused_at: Option<SimTime>,
     /// The number of records that were accepted or rejected, or that reached the delivery limit.
     finished: u64,
     /// The active faults of writes to the share coordinator.
@@ -212,6 +215,8 @@ impl Partition {
             cached_offset: None,
             lock_check_at: None,
             counts: ShareCounts::default(),
+            locks: LockUsage::default(),
+            refused_at: None,
             finished: 0,
             faults: WriteFaults::default(),
             last_write_arrival: SimTime::ZERO,
