@@ -442,6 +442,7 @@ fn produce(broker: &mut Broker, producer: u32, cx: &mut Context<'_>) {
         partition: PARTITION,
         records: 1,
         bytes: 1,
+        header_bytes: 0,
         acks: Acks::All,
         sequence: None,
         is_first_of_epoch: false,

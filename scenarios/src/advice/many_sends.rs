@@ -94,10 +94,11 @@ fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
         .min(spec.replication.socket_request_max_bytes)
         .min(spec.replication.replica_fetch_max_bytes)
         .min(settings.buffer_memory / BUFFERED_SENDS_MIN);
+    let header_bytes = u64::from(spec.profile.batch_header_bytes());
 
     let records = u64::from(producer.records_per_arrival);
     let bytes = records * u64::from(producer.record_bytes);
-    let factor_by_size = bytes_max / bytes;
+    let factor_by_size = bytes_max.saturating_sub(header_bytes) / bytes;
     let factor_by_rate = (rate.per_second(bytes) / RATE_MIN) as u64;
     let factor_max = factor_by_size.min(factor_by_rate);
     if factor_max < 10 {
@@ -111,8 +112,9 @@ fn larger_sends(table: &Producer, spec: &ClusterSpec) -> Option<String> {
     if let Rate::Events(per_second) = rate {
         options += &format!(" {set}.{rate_key}={}/s", per_second / factor as f64);
     }
-    if bytes * factor > settings.batch_size.into() {
-        options += &format!(" {set}.batch.size={}", bytes * factor);
+    let batch_bytes = header_bytes + bytes * factor;
+    if batch_bytes > settings.batch_size.into() {
+        options += &format!(" {set}.batch.size={batch_bytes}");
     }
     Some(options)
 }

@@ -54,7 +54,7 @@ pub struct Producer {
     #[serde(rename = "records.per.request")]
     #[schemars(range(min = 1))]
     pub records_per_request: Option<u32>,
-    /// Size of one record, including all overhead. Default: `100`.
+    /// Size of one record, including its own overhead, but not the header of its batch. Default: `100`.
     #[serde(rename = "record.bytes")]
     pub record_bytes: Option<Bytes>,
     /// The [client's version](versions.md#clients), such as `"3.5"`, which decides its defaults and

@@ -25,19 +25,20 @@ fn run(tables: &str, overrides: &str) -> RunSummary {
 
 #[test]
 fn each_limit_is_exact_and_is_named() {
+    // From Kafka 0.11 on, each limit also counts the 61 bytes of the batch's header.
     for (key, fitting, name) in [
-        ("p.max.request.size", 1000, "max.request.size"),
-        ("p.batch.size=0 p.buffer.memory", 1000, "buffer.memory"),
-        ("message.max.bytes", 1000, "max.message.bytes"),
+        ("p.max.request.size", 1061, "max.request.size"),
+        ("p.batch.size=0 p.buffer.memory", 1061, "buffer.memory"),
+        ("message.max.bytes", 1061, "max.message.bytes"),
         (
             "message.max.bytes=1 topic.t.max.message.bytes",
-            1000,
+            1061,
             "max.message.bytes",
         ),
-        ("p.retries=0 message.max.bytes", 1000, "max.message.bytes"),
+        ("p.retries=0 message.max.bytes", 1061, "max.message.bytes"),
         (
             "p.records.per.request=8 message.max.bytes",
-            1000,
+            1061,
             "max.message.bytes",
         ),
         (
@@ -47,20 +48,20 @@ fn each_limit_is_exact_and_is_named() {
         ),
         (
             "compare=kafka-4.1 message.max.bytes",
-            8000,
+            8061,
             "max.message.bytes",
         ),
         (
             "p.client.library=librdkafka message.max.bytes",
-            8000,
+            8061,
             "max.message.bytes",
         ),
         (
             "topic.t.retention.ms=-1 topic.t.segment.bytes",
-            8000,
+            8061,
             "segment.bytes",
         ),
-        ("socket.request.max.bytes", 8000, "socket.request.max.bytes"),
+        ("socket.request.max.bytes", 8061, "socket.request.max.bytes"),
     ] {
         let [fits, exceeds] =
             [fitting, fitting - 1].map(|limit| run("", &format!("{key}={limit}")));
@@ -99,7 +100,7 @@ fn the_default_rose_in_kafka_2_5() {
 #[test]
 fn a_batch_is_halved_from_its_second_failure_on() {
     // Batches of 8, 8, 4 and 4 records fail.
-    let summary = run("", "message.max.bytes=2000");
+    let summary = run("", "message.max.bytes=2061");
     assert_eq!(
         (
             summary.too_large["max.message.bytes"],
@@ -126,11 +127,11 @@ fn without_acks_the_records_are_lost() {
 fn a_mirror_fails_with_its_producer() {
     let failed = Metric::find("mirror_tasks_failed").unwrap();
     for (overrides, expected) in [
-        ("topic.copy.max.message.bytes=1000", 0.0),
-        ("topic.copy.max.message.bytes=999", 1.0),
-        ("@max.request.size=999", 1.0),
-        ("@batch.size=1000 @buffer.memory=1000", 0.0),
-        ("@batch.size=1000 @buffer.memory=1000 @max.block.ms=0", 1.0),
+        ("topic.copy.max.message.bytes=1061", 0.0),
+        ("topic.copy.max.message.bytes=1060", 1.0),
+        ("@max.request.size=1060", 1.0),
+        ("@batch.size=1061 @buffer.memory=1061", 0.0),
+        ("@batch.size=1061 @buffer.memory=1061 @max.block.ms=0", 1.0),
     ] {
         let mirror = "[[mirror]]\nname = 'm'\nsource = 't'\ntarget = 'copy'";
         let summary = run(
@@ -145,6 +146,22 @@ fn a_mirror_fails_with_its_producer() {
         assert_eq!(
             summary.records_appended == 16,
             expected == 0.0,
+            "{overrides}"
+        );
+    }
+}
+
+#[test]
+fn the_header_counts_towards_the_batch_size_and_the_log() {
+    for (overrides, batches, bytes) in [
+        ("p.batch.size=4061", 2, 8_122),
+        ("p.batch.size=4060", 3, 8_183),
+        ("p.batch.size=4000 compare=kafka-0.10.2", 2, 8_000),
+    ] {
+        let summary = run("", overrides);
+        assert_eq!(
+            (summary.requests_acked, summary.bytes_appended),
+            (batches, bytes),
             "{overrides}"
         );
     }

@@ -158,7 +158,7 @@ fn retention_by_size_deletes_whole_segments_which_are_not_lost() {
 #[test]
 fn retention_by_time_deletes_stored_records_evenly_and_then_new_ones() {
     let settings = "settings = { log.retention.minutes = 1, log.retention.hours = 9, \
-        log.retention.bytes = -1, log.segment.bytes = 1000, log.retention.check.interval.ms = '30s' }";
+        log.retention.bytes = -1, log.segment.bytes = 1061, log.retention.check.interval.ms = '30s' }";
     let producer = "arrivals.rate = '10/s', arrivals.first = '50ms', arrivals.until = '80s'";
     let expected = [
         (30, 800),
@@ -255,7 +255,8 @@ fn segments_roll_and_expire_by_their_timestamps() {
 
 #[test]
 fn one_record_from_the_future_keeps_all_later_segments_unless_it_is_truncated() {
-    let topic = "retention.ms = '25s', segment.bytes = '10kB'";
+    // A segment holds ten batches, each with its header and one record.
+    let topic = "retention.ms = '25s', segment.bytes = 10610";
     let producers = format!(
         "{THIRTY} }}, {{ name = 'fast', acks = '1', clock.offset = '30m', record.bytes = 1000, \
          arrivals = {{ rate = '1/s', first = '15s', until = '15100ms' }}"
@@ -296,7 +297,7 @@ fn retention_stops_at_the_high_watermark() {
         "{CHECKS}fault = [{{ name = 'f', kind = 'pause', broker = 3, at = '17s', for = '4s' }}]"
     );
     let producer = format!("{THIRTY}, clock.offset = '-30d'");
-    let run = run(&text("segment.bytes = '5kB'", &producer, &rest));
+    let run = run(&text("segment.bytes = 5305", &producer, &rest));
     assert_eq!(run.log_starts, [(20, 15), (40, 30)]);
 }
 

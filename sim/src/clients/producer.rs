@@ -62,6 +62,7 @@ struct Sockets {
     is_idempotent: bool,
     /// Whether each batch stands for many (`records.per.request`), so that size limits apply to each record.
     is_merged: bool,
+    batch_header_bytes: u8,
     request_timeout: engine::SimDuration,
     /// A shorter wait for a connection is not reported.
     outage_threshold: engine::SimDuration,
@@ -107,7 +108,8 @@ impl ProducerApplication {
         let spec = &cluster.producers[producer as usize];
         let partitions = cluster.partitions_written_by(producer);
         let brokers = cluster.brokers.len();
-        let settings = cluster.profile.with_client_defects(spec.settings);
+        let mut settings = cluster.profile.with_client_defects(spec.settings);
+        settings.rules.batch_header_bytes = cluster.profile.batch_header_bytes();
 
         let mut arrivals = ArrivalSchedule::new(&spec.arrivals, streams, &spec.name);
         let phases = cluster.timer_phases;
@@ -146,6 +148,7 @@ impl ProducerApplication {
                 is_idempotent: spec.settings.enable_idempotence,
                 request_timeout: spec.settings.request_timeout,
                 is_merged: settings.arrival_is_request,
+                batch_header_bytes: settings.rules.batch_header_bytes,
                 outage_threshold: cluster.outage_threshold,
                 first_link,
                 generations: vec![Generation::default(); brokers],
@@ -313,6 +316,7 @@ impl ClientEffects<'_, '_> {
             partition: PartitionIndex(batch.partition),
             records: batch.records,
             bytes: batch.bytes,
+            header_bytes: self.sockets.batch_header_bytes,
             acks: self.sockets.acks,
             sequence: self.sockets.is_idempotent.then_some(batch.sequence),
             is_first_of_epoch: batch.is_first_of_epoch,

@@ -56,6 +56,9 @@ pub struct ClientRules {
     /// The client is librdkafka. A request has one partition, and a batch takes only the memory of its records.
     /// This client also has its own [timeouts](ProducerSettings::response_timeout).
     pub is_librdkafka: bool,
+    /// The bytes of a batch besides its records. The brokers' format decides them; see
+    /// [`Profile::batch_header_bytes`](crate::profile::Profile::batch_header_bytes).
+    pub batch_header_bytes: u8,
 }
 
 impl ClientRules {
@@ -120,7 +123,7 @@ pub struct ProducerSettings {
     pub rules: ClientRules,
     /// Maximum size of a batch.
     ///
-    /// A larger record gets a batch of its own.
+    /// From Kafka 0.11 on, that includes a header of 61 bytes. A larger record gets a batch of its own.
     #[serde(rename = "batch.size", with = "As::<Bytes<0>>")]
     pub batch_size: u32,
     /// Maximum size of a request with several batches.
@@ -244,6 +247,7 @@ impl ProducerSettings {
             splits_batches: false,
             halves_batches: false,
             is_librdkafka: false,
+            batch_header_bytes: 0,
         },
         batch_size: 16_384,
         max_request_size: 1 << 20,

@@ -416,6 +416,15 @@ impl Profile {
         controller
     }
 
+    /// Returns the bytes of a batch besides its records. The format of Kafka 0.11 has added that header
+    /// (`DefaultRecordBatch.RECORD_BATCH_OVERHEAD`).
+    pub fn batch_header_bytes(&self) -> u8 {
+        match self.fetch_size_rule {
+            FetchSizeRule::PartitionLimit | FetchSizeRule::FirstRecordAlways => 0,
+            FetchSizeRule::WholeBatches => 61,
+        }
+    }
+
     /// Returns a producer's settings with the client defects of this profile.
     pub fn with_client_defects(&self, mut settings: ProducerSettings) -> ProducerSettings {
         settings.rules.forgets_leader_epochs = self.defects.contains(Defect::RebootstrapDuplicates);

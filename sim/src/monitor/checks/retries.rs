@@ -213,6 +213,7 @@ mod tests {
             sequence: Some(number),
             is_first_of_epoch: number == first_of_epoch,
             is_merged: false,
+            header_bytes: 0,
             first_record: number.into(),
             created: SimTime::ZERO,
             attempts: 1,

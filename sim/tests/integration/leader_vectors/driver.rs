@@ -271,6 +271,7 @@ impl<'a> Driver<'a> {
             partition: PARTITION,
             records: 1,
             bytes: 1,
+            header_bytes: 0,
             acks,
             sequence: None,
             is_first_of_epoch: false,

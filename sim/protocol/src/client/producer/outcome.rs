@@ -224,6 +224,7 @@ impl Producer {
         } else {
             whole.records
         };
+        let record_bytes = (whole.bytes - self.header_bytes()) / whole.records;
         self.free_memory(id);
         self.batches.release(id);
 
@@ -231,7 +232,7 @@ impl Producer {
         for start in (0..whole.records).step_by(part_records as usize).rev() {
             let mut part = whole;
             part.records = part_records.min(whole.records - start);
-            part.bytes = whole.bytes / whole.records * part.records;
+            part.bytes = self.header_bytes() + record_bytes * part.records;
             part.first_record += u64::from(start);
             part.sequence = sequence_after(whole.sequence, start);
             part.is_first_of_epoch &= start == 0;

@@ -65,6 +65,14 @@ impl StickyPartitioner {
 
         let count = self.records_until_switch(producer, records, record_bytes);
         self.bytes += count * record_bytes;
+
+        // KIP-794 also counts the header of a new batch (`RecordAccumulator.appendNewBatch`).
+        if self.stickiness == Stickiness::Bytes
+            && !producer.has_blocked
+            && producer.room_in_last_batch(self.partition) < count * record_bytes
+        {
+            self.bytes += u64::from(producer.header_bytes());
+        }
         (self.partition, count as u32)
     }
 
@@ -86,7 +94,9 @@ impl StickyPartitioner {
         match self.stickiness {
             Stickiness::Time => now >= self.since + STICKY_TIME || !has_leader(self.partition),
             // Records that wait for `buffer.memory` are in no batch yet.
-            _ if producer.has_blocked => self.bytes + record_bytes > batch_size,
+            _ if producer.has_blocked => {
+                self.bytes + record_bytes > u64::from(producer.batch_capacity())
+            }
             Stickiness::Batch => room() < record_bytes,
             Stickiness::Bytes => {
                 self.bytes >= MAX_STICKY_BATCHES * batch_size
@@ -104,11 +114,12 @@ impl StickyPartitioner {
 
         let batch_size = u64::from(producer.settings.batch_size);
         let room = || producer.room_in_last_batch(self.partition);
+        let capacity = u64::from(producer.batch_capacity());
         let fitting = match self.stickiness {
             Stickiness::Time => u64::from(records),
-            _ if producer.has_blocked => (batch_size - self.bytes) / record_bytes,
+            _ if producer.has_blocked => (capacity - self.bytes) / record_bytes,
             // The records start a new batch.
-            Stickiness::Batch if room() < record_bytes => batch_size / record_bytes,
+            Stickiness::Batch if room() < record_bytes => capacity / record_bytes,
             Stickiness::Batch => room() / record_bytes,
             Stickiness::Bytes if self.bytes < batch_size => {
                 (batch_size - self.bytes).div_ceil(record_bytes)
