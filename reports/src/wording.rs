@@ -8,9 +8,7 @@ use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::ConfidenceInterval;
-use isrlab_runner::{
-    Check, CheckKind, Excuse, Measurement, Observed, Side, Statistic, Violation,
-};
+use isrlab_runner::{Check, CheckKind, Excuse, Measurement, Observed, Side, Statistic, Violation};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::{MetricUnit, OverSeeds};

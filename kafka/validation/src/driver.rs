@@ -247,12 +247,17 @@ impl Driver<'_, '_> {
             }
         };
         let state = self.node(id).state;
-        if state == State::Stopped {
+        let loses_disk = matches!(fault, BrokerFault::Stop(Stop::DiskLoss, _));
+        if state == State::Stopped && !loses_disk {
             return self.skip(index);
         }
 
         self.applied.brokers.insert(index, id);
         match fault {
+            BrokerFault::Stop(Stop::DiskLoss, after) if state == State::Stopped => {
+                self.node(id).starts_at = after.is_some().then_some(end);
+                self.act(Action::LoseDisk, id)
+            }
             BrokerFault::Pause(_) => self.pause(id, end),
             BrokerFault::Stop(Stop::Crash, after) => self.kill(id, after.is_some().then_some(end)),
             BrokerFault::Stop(Stop::DiskLoss, after) => {

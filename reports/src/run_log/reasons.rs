@@ -7,7 +7,7 @@
 //! The rules are heuristics. Their limits are a compromise between missing a reason and blaming a coincidence.
 
 use isrlab_protocol::client::Shortage;
-use isrlab_protocol::{Acks, ProduceError};
+use isrlab_protocol::{Acks, ProduceError, Profile};
 use isrlab_sim::event::BrokerChangeKind::{Resumed, Unfenced};
 use isrlab_sim::event::Unavailability::{self, *};
 use isrlab_sim::event::{Change, QuorumState, Resource, Scope};
@@ -279,8 +279,8 @@ fn oversized_batches(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
 /// Blames a missing controller for the time in which the partition needed an election or an ISR change. The quorum had
 /// no majority or no active controller, the leader waited for an old one, or an injected fault affected the controller.
 ///
-/// That time counts only if a controller could have ended the wait. But a lost majority always counts, because the
-/// partition cannot even get a leader without one.
+/// That time counts only if a controller could have ended the wait. A lost majority is also named if too few replicas
+/// were available, because the partition then needs both to return.
 fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     // A controller replaces a silent broker only after a timeout.
     let settings = &facts.run.spec.replication;
@@ -301,11 +301,14 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let blocked = needed.without(&too_few);
 
     for &((from, until), state) in &facts.run.quorum_outages {
-        let (reason, periods) = match state {
-            QuorumState::NoMajority => (Reason::NoMajority, &needed),
-            _ => (Reason::ControllerLost, &blocked),
-        };
-        analysis.share(reason, &periods.within(&(from..until)));
+        let time = from..until;
+        if state == QuorumState::NoMajority {
+            analysis.share(Reason::NoMajority, &blocked.within(&time));
+            let lacks_both = needed.intersection(&too_few).within(&time);
+            analysis.share(Reason::NoMajorityOrReplicas, &lacks_both);
+        } else {
+            analysis.share(Reason::ControllerLost, &blocked.within(&time));
+        }
     }
 
     for (broker, time) in &facts.run.old_controller_waits {
@@ -677,7 +680,7 @@ fn round_trips(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     let round_trip_s = round_trip.as_nanos() as f64 / 1e9;
     let is_too_fast = |(index, producer): (usize, &ProducerSpec)| {
         let partitions = facts.run.summary.history.producers[index].partitions.len();
-        let batches_per_s = full_batches_per_s(producer) / partitions as f64;
+        let batches_per_s = full_batches_per_s(producer, &spec.profile) / partitions as f64;
         producer.settings.acks == Acks::All
             && batches_per_s * round_trip_s > 1.0
             && facts.has_waited(index, &analysis.impact)
@@ -688,13 +691,15 @@ fn round_trips(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
 }
 
 /// Returns how many batches per second a producer must send to keep up with its load, if every batch is full.
-fn full_batches_per_s(producer: &ProducerSpec) -> f64 {
+fn full_batches_per_s(producer: &ProducerSpec, profile: &Profile) -> f64 {
     let sends_per_s = producer.arrivals.rate();
     if producer.settings.arrival_is_request {
         return sends_per_s;
     }
 
-    let records_per_batch = (producer.settings.batch_size / producer.record_bytes).max(1);
+    let header = u32::from(profile.batch_header_bytes());
+    let room = producer.settings.batch_size.saturating_sub(header);
+    let records_per_batch = (room / producer.record_bytes).max(1);
     sends_per_s * f64::from(producer.records_per_arrival) / f64::from(records_per_batch)
 }
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_scenarios::{Simplification, file};
+use isrlab_scenarios::{Expectation, Simplification, file};
 use isrlab_sim::spec::{
     self, BrokerFault, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, Impairment, LinkSet,
     Node,
 };
-use isrlab_sim::summary::RunSummary;
+use isrlab_sim::summary::{MetricId, RunSummary};
 use itertools::Itertools;
 
 use crate::{Cell, CheckId, Observation};
@@ -45,6 +45,15 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
             Simplification::SlowVoter,
             "the effect of a slow disk or link on the voters",
             "The delay reaches controller.quorum.fetch.timeout.ms, so real voters can lose their active controller.",
+            None,
+        ));
+    }
+
+    if depends_on_flush_time(cell, summary) {
+        seen.push(observation(
+            Simplification::FlushTime,
+            "the time that a flush takes",
+            "With flush.messages, real appends wait for the disk, so latencies are higher.",
             None,
         ));
     }
@@ -163,6 +172,29 @@ fn fails_controller_during(fault: &FaultSpec, outage: &FaultSpec) -> bool {
     matches!(fault.effect, FaultEffect::Controller(..))
         && !ends_before(fault, outage)
         && !ends_before(outage, fault)
+}
+
+/// Whether appends can have reached `flush.messages`, and an expectation is about their latency.
+fn depends_on_flush_time(cell: &Cell, summary: &RunSummary) -> bool {
+    use MetricId::*;
+    const LATENCIES: [MetricId; 5] = [
+        ProduceLatencyMeanMs,
+        ProduceLatencyP50Ms,
+        ProduceLatencyP99Ms,
+        ProduceLatencyP999Ms,
+        ProduceLatencyMaxMs,
+    ];
+
+    let topics = cell.spec.topics.iter();
+    let mut limits = topics.filter_map(|topic| topic.storage.flush.records);
+    let mut metrics = cell
+        .scenario
+        .expectations()
+        .iter()
+        .filter(|expectation| expectation.applies_to(&cell.spec.profile))
+        .flat_map(Expectation::metrics);
+    limits.any(|limit| limit.unsigned_abs() <= summary.records_appended)
+        && metrics.any(|metric| LATENCIES.contains(&metric.id))
 }
 
 /// Whether an `effect` delays the active voter, or so many voters that the others are no majority, by their timeout.

@@ -14,6 +14,8 @@ pub enum Simplification {
     MetadataLoss,
     /// A disk or a link delays the voters by more than their timeout.
     SlowVoter,
+    /// `flush.messages` makes writes wait for the disk, and an expectation limits their latency.
+    FlushTime,
     /// Before Kafka 1.1, a follower waits for its fetch from a silent leader (KAFKA-6051).
     FetcherWait,
     /// `kafka-reassign-partitions` throttles other replicas than the scenario does.

@@ -136,17 +136,17 @@ fn each_client_has_its_own_partitioner() {
     assert!(all_have("client.version = '2.3'", 1));
     assert!(all_have("partition = 'round-robin'", 1));
     assert!(all_have("records.per.request = 2", 2));
-    // KIP-480 stays for one batch, which linger.ms or batch.size ends.
+    // KIP-480 stays for one batch, which linger.ms or batch.size ends. The header takes 61 bytes of that size.
     assert!(all_have(
-        "client.version = '2.4', linger.ms = 100, batch.size = 7000",
+        "client.version = '2.4', linger.ms = 100, batch.size = 7061",
         7
     ));
     assert!(all_have(
-        "client.version = '2.3', partition = 'sticky', linger.ms = 100, batch.size = 7000",
+        "client.version = '2.3', partition = 'sticky', linger.ms = 100, batch.size = 7061",
         7
     ));
     assert!(all_have(
-        "client.version = '3.2', linger.ms = 100, records = 3, batch.size = 7000",
+        "client.version = '3.2', linger.ms = 100, records = 3, batch.size = 7061",
         7
     ));
     // The others can draw the same partition again. KIP-794 stays for 16,384 bytes, and librdkafka for 10 ms.

@@ -211,9 +211,15 @@ fn a_fixed_wait_counts_from_the_start_of_the_process() {
 fn waiting_for_full_isrs_keeps_partitions_above_the_minimum() {
     for version in ["2.5", "3.3", "4.4"] {
         for crash in [false, true] {
+            // A killed broker would exit if it met its old ZooKeeper session.
+            let after = if crash && version == "2.5" {
+                ", restart.after = '21s'"
+            } else {
+                ""
+            };
             let restart = |wait| {
                 let keys = format!(
-                    "kind = 'rolling-restart', at = '1s', crash = {crash}, wait = '{wait}'"
+                    "kind = 'rolling-restart', at = '1s', crash = {crash}, wait = '{wait}'{after}"
                 );
                 run(version, &[&keys]).summary
             };
@@ -304,7 +310,8 @@ fn a_restart_waits_for_the_end_of_the_process() {
 
 #[test]
 fn a_replaced_broker_copies_everything_again() {
-    let replace = "kind = 'broker-replacement', broker = 3, at = '40s', restart.after = '10s'";
+    // The new process starts after the old one's ZooKeeper session has ended.
+    let replace = "kind = 'broker-replacement', broker = 3, at = '40s', restart.after = '21s'";
     let dead = "kind = 'crash', broker = 3, at = '39.9s'";
     let crashed = format!("{replace}, crash = true");
     for version in ["2.5", "4.4"] {
@@ -315,7 +322,7 @@ fn a_replaced_broker_copies_everything_again() {
             assert_eq!(summary.history.recovery, Recovery::Held);
             let took = summary.operations[0].duration().unwrap().as_millis();
             assert!(
-                (13_000..35_000).contains(&took),
+                (24_000..35_000).contains(&took),
                 "{version} {faults:?}: {took}"
             );
         }

@@ -145,7 +145,7 @@ fn without_pre_vote_a_voter_forces_an_election_when_it_returns() {
     }
 }
 
-/// Loses the active voter at 10 s. Broker 4 pauses later, and its leader proposes to add it again at 42 s.
+/// Loses the active voter at 10 s. Broker 4 pauses later, and its leader proposes to add it again after 42 s.
 /// Returns how many seconds that proposal waited for the old voter.
 fn wait_for_old_controller(keys: &str, loss: &str, earlier_fault: &str) -> Option<u64> {
     let text = format!(
@@ -173,7 +173,7 @@ fn an_isr_change_waits_only_for_a_silent_old_controller() {
     for (keys, loss, seconds) in [
         ("", hang, Some(30)),
         (shorter, hang, Some(5)),
-        ("", "'pause', broker = 1, for = '40s'", Some(8)),
+        ("", "'pause', broker = 1, for = '40s'", Some(7)),
         ("", "'pause', broker = 1, for = '20s'", None),
         ("", "'crash', broker = 1", None),
         ("", cut, Some(10)),

@@ -110,7 +110,9 @@ fn a_fault_sets_and_removes_rates() {
 /// The quota forgets a response after 11 s, however large it was. Real brokers behave the same.
 #[test]
 fn a_very_low_rate_lets_one_response_through_in_each_span_of_the_windows() {
-    let settings = "follower.replication.throttled.rate = '1kB'\nreplica.fetch.max.bytes = '10MB'";
+    // A response has 100 records, each in a batch with a header.
+    let settings =
+        "follower.replication.throttled.rate = '1kB'\nreplica.fetch.max.bytes = 10006100";
     let seconds = |version, more: &str| {
         let text = reassignment(&format!("{settings}\n{more}"), "", "");
         seconds_to_join(&run_text(version, &text).summary)

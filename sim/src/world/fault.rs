@@ -765,10 +765,6 @@ impl Cluster {
                         }
                     }
                 }
-
-                if spec.effect.stop() == Some(Stop::DiskLoss) {
-                    self.lose_disks_of_dedicated_voters(&spec.name);
-                }
                 has_effect
             }
 
@@ -806,16 +802,6 @@ impl Cluster {
             FaultEffect::ShareWrites { group, fault, .. } => {
                 self.share_groups[group].start_write_fault(fault);
                 true
-            }
-        }
-    }
-
-    /// Empties the disks of the dedicated voters in the rack of the fault with this `name`, even if they are stopped.
-    fn lose_disks_of_dedicated_voters(&mut self, name: &String) {
-        let quorum = &self.spec.quorum;
-        for voter in &quorum.voters {
-            if voter.faults.contains(name) {
-                self.quorum.on_disk_loss(quorum, &voter.node);
             }
         }
     }

@@ -188,8 +188,12 @@ impl Cluster {
             let broker = &self.spec.brokers[self.spec.broker_index(target.ids()[0])];
             let startup = broker.startup_time.mean();
             match *effect {
-                // The voter is still down, so there is no process to stop or pause.
-                _ if now + startup < process.ready_at => continue,
+                // The voter is still down, so it can lose only its disk.
+                _ if now + startup < process.ready_at
+                    && fault.effect.stop() != Some(Stop::DiskLoss) =>
+                {
+                    continue;
+                }
                 BrokerFault::Pause(length) => {
                     process.paused_until = process.paused_until.max(now + length);
                 }

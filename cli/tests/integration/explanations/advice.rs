@@ -481,7 +481,7 @@ fn throttles_on_both_sides_are_named_together_with_their_times() {
 }
 
 #[test]
-fn a_missing_controller_is_not_blamed_while_too_few_replicas_run() {
+fn a_missing_controller_is_not_blamed_alone_while_too_few_replicas_run() {
     let lab = lab();
     let scenario = "title = 't'\nduration = '50s'\nbrokers = 3\ncontroller.voters = [1, 2, 3]
         topic = [{ name = 't', replicas = [1, 2, 3], min.insync.replicas = 2 }]
@@ -492,7 +492,7 @@ fn a_missing_controller_is_not_blamed_while_too_few_replicas_run() {
         ]";
     lab.write("s.toml", scenario);
     lab.run_line("isrlab replay s.toml --no-files")
-        .out_has("The ISR was smaller than min.insync.replicas")
+        .out_has("The voters had no majority, and fewer replicas than")
         .out_lacks("no controller");
 }
 

@@ -75,9 +75,10 @@ fn no_reason_is_given_if_none_covers_more_than_half() {
 }
 
 #[test]
-fn a_lost_majority_is_the_reason_although_too_few_replicas_run() {
+fn a_lost_majority_is_the_reason_for_a_missing_leader() {
     let out = replay("two-voters-killed.toml");
-    let reason = "There was no controller, because the voters had no majority";
+    let reason =
+        "The voters had no majority, and fewer replicas than min.insync.replicas were available";
     assert_eq!(reasons(&out), [reason]);
 }
 

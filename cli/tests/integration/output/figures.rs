@@ -65,13 +65,13 @@ fn separate_periods_out_of_sync_are_counted() {
         "backup-every-minute.toml --set topic.payments.partitions=12 --set producer.app.rate=1MB/s";
     // The time to resync would include the time between the periods.
     run(&format!("replay {scenario} --no-files"))
-        .out_has("time with a reduced ISR 13.20 s")
+        .out_has("time with a reduced ISR 13.23 s")
         .out_lacks("time to resync");
     assert_eq!(metric(scenario, "out_of_sync_periods"), 3.0);
 
-    // The periods are the 13.204 s with a reduced ISR.
+    // The periods are the 13.235 s with a reduced ISR.
     let longest_s = metric(scenario, "out_of_sync_ms_max") / 1e3;
-    assert!((13.204 / 3.0..13.204).contains(&longest_s), "{longest_s}");
+    assert!((13.235 / 3.0..13.235).contains(&longest_s), "{longest_s}");
 
     run(&format!(
         "sweep {scenario} --no-files --vary replica.lag.time.max.ms=10s,30s --seeds 1 --duration 100s"

@@ -28,9 +28,11 @@ fn a_crash_of_a_broker_without_replicas_is_incomplete() {
 
 #[test]
 fn a_load_that_misses_the_failover_is_incomplete() {
-    replay("untested-expectation.toml")
+    // The seed decides whether the sticky partitioner writes to an affected partition meanwhile.
+    replay("untested-expectation.toml --seed 8")
         .code(3)
         .out_has("not tested");
+    replay("untested-expectation.toml").code(1);
 }
 
 #[test]
@@ -231,4 +233,12 @@ fn a_voter_that_is_slower_than_the_quorums_timeout_is_not_simulated() {
         .out_has("not-simulated.slow-voter");
     replay_edited("slow-voter.toml", "active = 1", "active = 2").code(0);
     replay_edited("slow-voter.toml", "\"3s\"", "\"100ms\"").code(0);
+}
+
+#[test]
+fn a_latency_with_flushes_is_not_simulated() {
+    let file = "flush-latency.toml";
+    replay(file).code(3).out_has("not-simulated.flush-time");
+    replay_edited(file, "messages = 1", "messages = 1000").code(0);
+    replay_edited(file, "produce_latency_p99_ms <= 10ms", "records_lost == 0").code(0);
 }

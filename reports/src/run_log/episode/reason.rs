@@ -41,6 +41,8 @@ pub(crate) enum Reason {
     SlowFollowerDisk(i32),
     /// The voters had no majority to elect a controller.
     NoMajority,
+    /// The same, while fewer than `min.insync.replicas` replicas could have been in sync.
+    NoMajorityOrReplicas,
     /// The leader with this id sent an ISR change to a silent voter that was no longer active.
     OldController(i32),
     /// A replica from outside the ISR was elected.
@@ -123,6 +125,10 @@ impl Reason {
             Self::NoMajority => [
                 "no controller without a majority of voters",
                 "there was no controller, because the voters had no majority",
+            ],
+            Self::NoMajorityOrReplicas => [
+                "no majority of voters, and too few replicas",
+                "the voters had no majority, and fewer replicas than min.insync.replicas were available",
             ],
             Self::OldController(id) => [
                 &format!("leader {id} waits for the old controller"),
