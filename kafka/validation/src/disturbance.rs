@@ -79,6 +79,17 @@ pub(crate) fn find(
     found
 }
 
+/// Whether the plan impairs any link during a time, in milliseconds.
+fn has_network_fault(plan: &RealRunPlan, time_ms: std::ops::Range<i64>) -> bool {
+    plan.spec.faults.iter().any(|fault| {
+        let from_ms = fault.schedule.at.as_millis() as i64;
+        let until_ms = from_ms + fault.effect.length().as_millis() as i64;
+        matches!(fault.effect, FaultEffect::Links { .. })
+            && from_ms < time_ms.end
+            && time_ms.start < until_ms
+    })
+}
+
 /// Returns a message for each restart that was far too slow, and for each broker that never returned.
 ///
 /// `logs` has pairs of a node and its log. The scenario began at `start_ms`, in milliseconds since 1970.
@@ -120,7 +131,9 @@ pub(crate) fn of_restarts(
             let next_ms = actions.get(index + 1).map_or(end_ms, |next| next.at_ms);
             let until_ms = first_line_ms(mark, start).unwrap_or(end_ms).min(next_ms);
             let taken_ms = until_ms - start.at_ms;
-            if taken_ms > 2 * usual_ms as i64 + EXTRA_STARTUP_MAX_MS {
+            // A start ends only when the broker reaches ZooKeeper.
+            let may_wait = plan.has_zookeeper() && has_network_fault(plan, start.at_ms..until_ms);
+            if taken_ms > 2 * usual_ms as i64 + EXTRA_STARTUP_MAX_MS && !may_wait {
                 found.push(format!(
                     "{name} needed at least {taken_ms} ms to restart, against {usual_ms} ms before the run"
                 ));

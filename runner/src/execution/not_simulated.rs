@@ -40,7 +40,10 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
         ));
     }
 
-    if faults().any(|fault| slows_quorum(spec, &fault.effect)) {
+    // Another fault can move the controller. Without pre-vote, any slow voter forces an election.
+    let keeps_active = spec.profile.has_pre_vote && faults().count() == 1;
+    let active = spec.quorum.first_active.filter(|_| keeps_active);
+    if faults().any(|fault| slows_quorum(spec, active, &fault.effect)) {
         seen.push(observation(
             Simplification::SlowVoter,
             "the effect of a slow disk or link on the voters",
@@ -197,8 +200,9 @@ fn depends_on_flush_time(cell: &Cell, summary: &RunSummary) -> bool {
         && metrics.any(|metric| LATENCIES.contains(&metric.id))
 }
 
-/// Whether an `effect` delays the active voter, or so many voters that the others are no majority, by their timeout.
-fn slows_quorum(spec: &ClusterSpec, effect: &FaultEffect) -> bool {
+/// Whether an `effect` delays the `active` voter, or so many voters that the others are no majority, by their timeout.
+/// With `None`, any voter counts as the active one.
+fn slows_quorum(spec: &ClusterSpec, active: Option<usize>, effect: &FaultEffect) -> bool {
     let quorum = &spec.quorum;
     let timeout = spec.replication.quorum_fetch_timeout;
     let is_slow = |node: &Node| match effect {
@@ -222,7 +226,7 @@ fn slows_quorum(spec: &ClusterSpec, effect: &FaultEffect) -> bool {
     };
 
     let mut voters = quorum.voters.iter().enumerate();
-    let may_be_active = |index| quorum.first_active.is_none_or(|active| active == index);
+    let may_be_active = |index| active.is_none_or(|active| active == index);
     voters.any(|(index, voter)| may_be_active(index) && is_slow(&voter.node))
         || (!quorum.voters.is_empty() && !quorum.has_majority(|_, node| !is_slow(node)))
 }

@@ -188,6 +188,21 @@ fn an_isr_change_waits_only_for_a_silent_old_controller() {
 }
 
 #[test]
+fn a_registration_gives_up_a_silent_old_controller() {
+    // Voter 1 refuses the new process of broker 4 while its old session lasts, and then hangs.
+    let text = format!(
+        "title = 'T'\nduration = '90s'\nbrokers = 4\n{COMBINED}
+        topic = [{{ name = 'a', replicas = [2, 4] }}]
+        fault = [
+            {{ name = 'kill', kind = 'crash', broker = 4, at = '5s', restart.after = '100ms' }},
+            {{ name = 'hang', kind = 'pause', broker = 1, at = '11s', for = '100s' }},
+        ]"
+    );
+    let summary = simulate(&spec(&text), 1, &mut Seen::default());
+    assert_eq!((summary.broker_timeouts, summary.isr_expands), (0, 1));
+}
+
+#[test]
 fn a_fault_happens_if_it_reaches_only_voters() {
     // Broker 4 has no replica, and brokers 2 and 3 do not fetch from each other.
     let cluster = CLUSTER

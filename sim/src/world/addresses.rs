@@ -93,6 +93,14 @@ impl Addresses {
         }
     }
 
+    /// Whether an ISR change waits for an old voter.
+    pub(super) fn delays_isr_change(&self) -> bool {
+        let mut channels = self.0.iter();
+        channels.any(|(&(_, channel), address)| {
+            channel == Channel::AlterPartition && address.waiting.is_some()
+        })
+    }
+
     /// Returns the voter to which a broker sends a `request`, if its channel has an address.
     pub(super) fn voter_for(&self, broker: BrokerIndex, request: &Message) -> Option<usize> {
         self.0.get(&(broker, Channel::of(&request.body)?))?.voter
@@ -108,6 +116,10 @@ impl Cluster {
         request: Message,
         observer: &mut dyn Observer,
     ) -> Option<Message> {
+        // The requests of a process that has ended wait no longer.
+        if matches!(request.body, Body::Closed) {
+            self.check_addresses(observer);
+        }
         let Some(channel) = Channel::of(&request.body) else {
             return Some(request);
         };
@@ -118,8 +130,6 @@ impl Cluster {
         let key = (broker, channel);
         let active = self.quorum.active_voter();
         if self.addresses.0[&key].process != request.generation {
-            // The requests of the previous process wait no longer.
-            self.check_addresses(observer);
             self.addresses.open(broker, request.generation, active);
         }
 
@@ -177,11 +187,13 @@ impl Cluster {
 
         // The host of a paused voter still accepts a connection.
         let settings = &self.spec.replication;
-        let (_, channel) = key;
-        let timeout = if packet == Packet::Syn && silence == Silence::DropsPackets {
-            Some(settings.setup_timeout)
-        } else {
-            (channel == Channel::Directories).then_some(settings.controller_socket_timeout)
+        let timeout = match message.body {
+            Body::Register(_) => Some(self.config.heartbeat_timeout()),
+            _ if packet == Packet::Syn && silence == Silence::DropsPackets => {
+                Some(settings.setup_timeout)
+            }
+            Body::AssignReplicasToDirs(_) => Some(settings.controller_socket_timeout),
+            _ => None,
         };
         let fails_at = timeout.map(|timeout| now + timeout);
         if let Some(at) = fails_at {

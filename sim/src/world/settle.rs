@@ -157,6 +157,7 @@ impl Cluster {
             .any(|operator| operator.has_next_poll);
         let waits_for_node = is_operating
             || self.quorum.lacks_majority()
+            || self.addresses.delays_isr_change()
             || self.stopping_broker().is_some()
             || self.silent_broker(self.spec.end_of_load()).is_some();
 

@@ -232,6 +232,12 @@ fn a_voter_that_is_slower_than_the_quorums_timeout_is_not_simulated() {
         .code(3)
         .out_has("not-simulated.slow-voter");
     replay_edited("slow-voter.toml", "active = 1", "active = 2").code(0);
+    replay_edited(
+        "slow-voter.toml",
+        "active = 1 }",
+        "active = 2 }\ncompare = 'kafka-3.9'",
+    )
+    .code(3);
     replay_edited("slow-voter.toml", "\"3s\"", "\"100ms\"").code(0);
 }
 

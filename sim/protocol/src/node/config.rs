@@ -154,6 +154,16 @@ impl Config {
         }
     }
 
+    /// Returns how long a broker waits for the response to a heartbeat or a registration. `BrokerServer.startup` gives
+    /// their channel this timeout.
+    pub fn heartbeat_timeout(&self) -> SimDuration {
+        if self.profile.retries_at_heartbeat_interval {
+            self.heartbeat_interval()
+        } else {
+            self.session_timeout() / 2
+        }
+    }
+
     /// Whether the leader epoch fences requests of followers (KIP-320).
     pub(super) fn fences_followers(&self) -> bool {
         self.profile.follower_truncation >= FollowerTruncation::SharedEpochEndFenced

@@ -7,7 +7,7 @@ use super::{ControllerNode, is_for_zookeeper, latest_of_each_partition, respond}
 use crate::TimeMs;
 use crate::controller::kraft::{ControllerError, SessionRule};
 use crate::controller::{BrokerIndex, Controller, ControllerRules, PartitionIndex};
-use crate::node::{Body, Context, Message, NodeEvent, Proposal, Symptom, Timer};
+use crate::node::{Body, Context, Generation, Message, NodeEvent, Proposal, Symptom, Timer};
 use crate::profile::Defect;
 use crate::time::SimTime;
 
@@ -68,6 +68,8 @@ pub(super) enum ReplacedController {
     Addressed {
         /// The metadata at the time of the replacement.
         state: Box<Controller>,
+        /// The process of each broker at that time. Later processes never had its address.
+        processes: Vec<Generation>,
         /// The first AlterPartition request of each broker since the replacement.
         inbox: Inbox,
     },
@@ -109,20 +111,23 @@ impl ControllerNode {
     pub(super) fn inbox_for(
         &mut self,
         broker: BrokerIndex,
-        request: &Body,
+        request: &Message,
         cx: &Context<'_>,
     ) -> Option<&mut Inbox> {
         // Each broker's first AlterPartition request still goes to the replaced controller. The broker's
         // second request uses a new connection, so it reaches the new controller.
-        if let Some(ReplacedController::Addressed { inbox, .. }) = &mut self.replaced
-            && matches!(request, Body::AlterPartition { .. })
+        if let Some(ReplacedController::Addressed {
+            processes, inbox, ..
+        }) = &mut self.replaced
+            && matches!(request.body, Body::AlterPartition { .. })
+            && request.generation == processes[broker]
             && inbox.iter().all(|(sender, _)| *sender != broker)
         {
             return Some(inbox);
         }
 
         match &mut self.phase {
-            Phase::Paused { inbox, .. } if !is_for_zookeeper(request, cx) => Some(inbox),
+            Phase::Paused { inbox, .. } if !is_for_zookeeper(&request.body, cx) => Some(inbox),
             _ => None,
         }
     }
@@ -159,6 +164,11 @@ impl ControllerNode {
         self.refuse_stale_requests(cx);
         self.replaced = Some(ReplacedController::Addressed {
             state: Box::new(self.state.clone()),
+            processes: self
+                .subscribers
+                .iter()
+                .map(|subscriber| subscriber.process)
+                .collect(),
             inbox: Inbox::new(),
         });
 
@@ -169,7 +179,7 @@ impl ControllerNode {
         };
         let mut inbox = Inbox::new();
         for (broker, message) in queued {
-            let queue = self.inbox_for(broker, &message.body, cx);
+            let queue = self.inbox_for(broker, &message, cx);
             queue.unwrap_or(&mut inbox).push((broker, message));
         }
         self.phase = Phase::Dead { inbox };
@@ -299,7 +309,7 @@ impl ControllerNode {
         let Some(replaced) = &mut self.replaced else {
             return;
         };
-        let ReplacedController::Addressed { state, inbox } =
+        let ReplacedController::Addressed { state, inbox, .. } =
             std::mem::replace(replaced, ReplacedController::Abandoned)
         else {
             return;

@@ -183,7 +183,7 @@ impl ControllerNode {
     pub fn on_message(&mut self, broker: BrokerIndex, message: Message, cx: &mut Context<'_>) {
         if matches!(message.body, Body::Closed) {
             self.disconnect(broker, message.generation, cx);
-        } else if let Some(inbox) = self.inbox_for(broker, &message.body, cx) {
+        } else if let Some(inbox) = self.inbox_for(broker, &message, cx) {
             inbox.push((broker, message));
         } else {
             self.handle_request(broker, message, cx);
