@@ -81,9 +81,8 @@ pub struct Topic {
     #[serde(rename = "flush.messages")]
     #[schemars(range(min = 1, max = i64::MAX))]
     pub flush_messages: Option<i64>,
-    /// A replica flushes its log if its last flush is this old.
+    /// A replica flushes its log if its last flush is this old, but only if `log.flush.scheduler.interval.ms` is set too.
     ///
-    /// Brokers check that only every `log.flush.scheduler.interval.ms`, which is never by default.
     /// Default: from `[settings]`.
     #[serde(rename = "flush.ms")]
     pub flush_ms: Option<Millis<0, { i64::MAX }>>,

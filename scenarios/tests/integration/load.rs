@@ -149,9 +149,9 @@ fn each_client_has_its_own_partitioner() {
         "client.version = '3.2', linger.ms = 100, records = 3, batch.size = 7061",
         7
     ));
-    // The others can draw the same partition again. KIP-794 stays for 16,384 bytes, and librdkafka for 10 ms.
+    // The others can draw the same partition again. KIP-794 stays for 16,384 bytes with the headers, and librdkafka for 10 ms.
     for (keys, size) in [
-        ("client.version = '3.3'", 17),
+        ("client.version = '3.3'", 16),
         ("client.library = 'librdkafka'", 10),
     ] {
         let groups = groups(keys);

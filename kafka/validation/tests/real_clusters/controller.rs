@@ -94,11 +94,7 @@ fn the_blind_runs_with_a_failing_controller_have_their_documented_score() {
     if std::env::var_os("PREDICT_CONTROLLER").is_some() {
         return write_predictions();
     }
-    // The predictions are committed before the first run.
     let runs = stored(GROUP);
-    if runs.is_empty() {
-        return;
-    }
     assert_eq!(runs.len(), scenarios(GROUP).len() * VERSIONS.len());
 
     let predictions = read(&folder(GROUP).join("predictions.md")).unwrap();
@@ -157,7 +153,5 @@ fn a_stored_prediction_keeps_every_seed() {
 #[test]
 #[ignore = "slow: .ci/full searches"]
 fn runs_with_a_failing_controller_have_their_documented_results() {
-    if !stored(GROUP).is_empty() {
-        assert_is_documented(GROUP);
-    }
+    assert_is_documented(GROUP);
 }

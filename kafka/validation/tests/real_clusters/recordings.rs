@@ -221,6 +221,7 @@ fn the_summary_has_the_tally_of_every_table() {
         "rule",
         "new-disk",
         "corrections",
+        "controller",
         "versions",
         "faults",
         "outcomes",
