@@ -1,6 +1,6 @@
 //! Models of Kafka's replication protocol, checked over every run within a stated bound.
 //!
-//! A [`CheckRequest`](check::CheckRequest) has the [`ModelOptions`] of one check. It builds models from them, searches
+//! A [`ModelRequest`] has the [`ModelOptions`] of one check. It builds models from them, searches
 //! these with [`isrlab_checker`], and compares the results with the expected ones. Some models can convert a
 //! counterexample into a scenario for the simulator.
 //!
@@ -27,5 +27,5 @@ pub mod timestamps;
 pub use definitions::Definitions;
 pub use error::CheckError;
 pub use lag::LagOptions;
-pub use options::ModelOptions;
+pub use options::{ModelOptions, ModelRequest};
 pub use replay::ReplayError;

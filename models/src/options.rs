@@ -4,9 +4,10 @@
 //! its default searches, which must give their stored results. Any option but `all` makes the check a *selection*,
 //! whose models must keep their guarantees.
 
-use crate::check::ModelFamily;
-use crate::cluster::{self, ClusterOptions};
+use crate::check::{CheckRequest, ModelCheckResults, ModelFamily, SearchProgress, search_spaces};
+use crate::cluster::{self, ClusterOptions, RepeatCommand};
 use crate::definitions::Definitions;
+use crate::error::CheckError;
 use crate::isr::{self, IsrOptions};
 use crate::lag::LagOptions;
 use crate::mirror_lag;
@@ -67,8 +68,62 @@ impl ModelOptions {
     }
 }
 
-/// Returns the `named` items once each, in the order of `all`. If none is named, it returns all.
-pub(crate) fn chosen<T: Copy + PartialEq>(all: &[T], named: &[T]) -> Vec<T> {
-    let is_chosen = |item: &T| named.is_empty() || named.contains(item);
-    all.iter().copied().filter(is_chosen).collect()
+/// One check: the models to search, and how to search and judge them.
+#[derive(Clone, Debug)]
+pub struct ModelRequest {
+    options: ModelOptions,
+    /// The limits of the searches, and how to judge their results.
+    pub check: CheckRequest,
+    /// Writes the command that ends each counterexample of the cluster model; `None` leaves it out.
+    pub repeat_command: Option<RepeatCommand>,
+}
+
+impl ModelRequest {
+    /// Returns a request without limits, which judges all guarantees.
+    pub fn new(options: ModelOptions) -> Self {
+        let check = CheckRequest {
+            is_survey: options.is_survey(),
+            definitions: options.definitions().cloned(),
+            ..CheckRequest::default()
+        };
+        Self {
+            options,
+            check,
+            repeat_command: None,
+        }
+    }
+
+    /// Returns the models to search.
+    pub fn options(&self) -> &ModelOptions {
+        &self.options
+    }
+
+    /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
+    ///
+    /// # Errors
+    /// If the request is invalid, or two searches disagree.
+    pub fn run(
+        &self,
+        on_progress: &mut dyn FnMut(SearchProgress),
+    ) -> Result<ModelCheckResults, CheckError> {
+        let family = self.options.family();
+        self.check
+            .run(family, on_progress, |search, results| match &self.options {
+                ModelOptions::Isr(options) => isr::search_all(options, search, results),
+                ModelOptions::Cluster(options) => {
+                    let spaces = cluster::models(options, self.repeat_command)?;
+                    search_spaces(&spaces, search, results)
+                }
+                ModelOptions::Replication(options) => {
+                    search_spaces(&replication::models(options)?, search, results)
+                }
+                ModelOptions::Timestamps(options) => {
+                    search_spaces(&timestamps::models(options)?, search, results)
+                }
+                ModelOptions::MirrorLag(options) => {
+                    mirror_lag::search_all(options, search, results)
+                }
+                ModelOptions::ShareLag(options) => share_lag::search_all(options, search, results),
+            })
+    }
 }

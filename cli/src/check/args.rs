@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab::model_args::ModelArgs;
 use isrlab_checker::Limits;
-use isrlab_models::check::CheckRequest;
+use isrlab_models::ModelRequest;
 use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
 use isrlab_sim::engine::SimDuration;
@@ -120,25 +120,25 @@ pub(crate) struct ModelCommand<T> {
 
 impl<T> ModelCommand<T> {
     /// Builds the request for the searches. Fails if an argument cannot be resolved, such as an invalid rule file.
-    pub(crate) fn request(&self, options: &SearchOptions) -> Result<CheckRequest, RunError> {
-        let request = self
+    pub(crate) fn request(&self, options: &SearchOptions) -> Result<ModelRequest, RunError> {
+        let mut request = self
             .model
             .request(print_selected)
             .map_err(RunError::refused)?;
-        Ok(CheckRequest {
-            limits: Limits {
-                max_states: options.max_states,
-                timeout: options
-                    .timeout
-                    .map(|timeout| Duration::from_nanos(timeout.as_nanos())),
-                max_memory: options.max_memory,
-                ..Limits::default()
-            },
-            properties: options.properties.clone(),
-            gate: options.gate.to_gate(),
-            strict: options.strict,
-            ..request
-        })
+
+        let check = &mut request.check;
+        check.limits = Limits {
+            max_states: options.max_states,
+            timeout: options
+                .timeout
+                .map(|timeout| Duration::from_nanos(timeout.as_nanos())),
+            max_memory: options.max_memory,
+            ..Limits::default()
+        };
+        check.properties.clone_from(&options.properties);
+        check.gate = options.gate.to_gate();
+        check.strict = options.strict;
+        Ok(request)
     }
 }
 

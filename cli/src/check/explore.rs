@@ -35,8 +35,8 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 /// Searches until it has a counterexample. Then serves that model, until the process ends.
 pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
-    request.stops_at_counterexample = true;
-    request.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
+    request.check.stops_at_counterexample = true;
+    request.check.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
 
     let (address, listener) = listen(args.options.port)?;
 
@@ -47,7 +47,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
         return Ok(ExitCode::NothingRan);
     };
 
-    let report = explored_report(&results, cell, request.limits);
+    let report = explored_report(&results, cell, request.check.limits);
     let model = cell.checker.explorer_model();
     let page = Page::new(cell, &report, &model);
     let opening = describe_opening(&page, &results, cell);

@@ -16,8 +16,8 @@ pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
 use isrlab_checker::Verdict;
-use isrlab_models::CheckError;
-use isrlab_models::check::{CheckRequest, ModelCell, ModelCheckResults, SearchProgress};
+use isrlab_models::check::{ModelCell, ModelCheckResults, SearchProgress};
+use isrlab_models::{CheckError, ModelRequest};
 use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
 };
@@ -40,7 +40,7 @@ const LONG_SEARCH_S: f64 = 2.0;
 const ELAPSED_S_MIN: f64 = 1e-3;
 
 /// Does the searches, and shows their progress and their final speed.
-fn search(args: &CheckArgs, request: &CheckRequest) -> Result<ModelCheckResults, CheckError> {
+fn search(args: &CheckArgs, request: &ModelRequest) -> Result<ModelCheckResults, CheckError> {
     let is_shown = !args.options.output.quiet;
     let display = Display::new(is_shown, "{msg}");
 
@@ -75,9 +75,9 @@ fn search(args: &CheckArgs, request: &CheckRequest) -> Result<ModelCheckResults,
 /// Runs a check, prints its results and writes its files.
 pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
-    request.threads = args.options.threads.map(usize::from);
-    request.limits.interrupt = Some(interrupt::catch());
-    let family = request.options.family();
+    request.check.threads = args.options.threads.map(usize::from);
+    request.check.limits.interrupt = Some(interrupt::catch());
+    let family = request.options().family();
     let name = family.name;
     let common = &args.options;
     if common.save.is_some() && !family.has_scenarios {
@@ -102,7 +102,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         // A contradiction is a bug in isrlab. As a failed check, it also reaches JUnit and the output folder.
         Err(error @ CheckError::Contradiction(_)) => {
             let disagreement = Observation::violated(Fact::SearchesAgree, error.to_string());
-            checks.push(CheckTotal::new(disagreement, &request.policy()));
+            checks.push(CheckTotal::new(disagreement, &request.check.policy()));
             ModelCheckResults {
                 check: name,
                 summary: vec![error.to_string()],
@@ -113,9 +113,9 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     };
     checks.extend(results.checks(|trace| counterexample_text(trace, Detail::Story)));
     let mut view = CheckView {
-        counterexample_command: counterexample_command(args, &request.options, &results),
-        trial_command: trial_command(&args.given, &request.options),
-        fuzz_command: fuzz_command(&args.given, &request.options, &results),
+        counterexample_command: counterexample_command(args, request.options(), &results),
+        trial_command: trial_command(&args.given, request.options()),
+        fuzz_command: fuzz_command(&args.given, request.options(), &results),
         ..view(common)
     };
 
@@ -146,7 +146,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     document.report = written_folder
         .as_ref()
         .map(|folder| folder.file(REPORT_FILE));
-    document.data["strict"] = json!(request.strict);
+    document.data["strict"] = json!(request.check.strict);
     document.data["unjudged"] = json!(results.unjudged());
 
     let code_on_page = Outcome::of(&checks).exit_code();

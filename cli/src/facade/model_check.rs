@@ -1,7 +1,6 @@
 //! The library's counterpart of `isrlab check`: it searches the built-in models, and returns their results.
 
 use isrlab_checker::{Limits, Report};
-use isrlab_models::check::CheckRequest;
 use isrlab_reports::document::check::{Detail, counterexample_text};
 use isrlab_runner::{CheckTotal, Gate, Outcome};
 
@@ -92,12 +91,10 @@ impl ModelCheck {
         let parameters = self.parameters.iter();
         let parameters = Vec::from_iter(parameters.map(|(name, value)| (&**name, &**value)));
         let args = ModelArgs::from_parameters(&self.name, &parameters)?;
-        let request = CheckRequest {
-            gate: self.gate.clone(),
-            strict: self.strict,
-            limits: self.limits.clone(),
-            ..args.request(|_, _| ())?
-        };
+        let mut request = args.request(|_, _| ())?;
+        request.check.gate = self.gate.clone();
+        request.check.strict = self.strict;
+        request.check.limits = self.limits.clone();
 
         let results = request.run(&mut |_| ())?;
         let checks = results.checks(|trace| counterexample_text(trace, Detail::Story));

@@ -14,10 +14,9 @@ mod timestamps;
 mod value;
 
 use clap::{Command, Subcommand};
-use isrlab_models::check::CheckRequest;
 use isrlab_models::cluster::SurveySearch;
 use isrlab_models::replication::ReplicationProfile;
-use isrlab_models::{self as models, CheckError, ModelOptions};
+use isrlab_models::{self as models, CheckError, ModelOptions, ModelRequest};
 use isrlab_protocol::IsrProfile;
 use isrlab_protocol::timestamp::TimestampRules;
 
@@ -51,7 +50,7 @@ impl ModelArgs {
     ///
     /// # Errors
     /// If a file or an override has a mistake, or the model has no such profile or rule.
-    pub fn request(&self, report: resolve::Report) -> Result<CheckRequest, CheckError> {
+    pub fn request(&self, report: resolve::Report) -> Result<ModelRequest, CheckError> {
         let options = match self.clone() {
             Self::Isr(args) => ModelOptions::Isr(args.into_options(report)?),
             Self::Cluster(args) => ModelOptions::Cluster(args.into_options(report)?),
@@ -60,10 +59,9 @@ impl ModelArgs {
             Self::MirrorLag(args) => ModelOptions::MirrorLag(args.into_options(report)?),
             Self::ShareLag(args) => ModelOptions::ShareLag(args.into_options(report)?),
         };
-        Ok(CheckRequest {
-            repeat_command: Some(cluster::repeat_command),
-            ..CheckRequest::new(options)
-        })
+        let mut request = ModelRequest::new(options);
+        request.repeat_command = Some(cluster::repeat_command);
+        Ok(request)
     }
 
     /// Returns the option that selects one column of the results, and the built-in names that it takes.

@@ -1,6 +1,6 @@
 //! The pipeline that all checks share.
 //!
-//! A *check* is one subcommand of `isrlab check`. [`CheckRequest::run`] builds the models that its options
+//! A *check* is one subcommand of `isrlab check`. [`ModelRequest::run`](crate::ModelRequest::run) builds the models that its options
 //! describe, searches each, compares the results with the tables in `models/expected`, and returns [`ModelCheckResults`].
 //!
 //! A *profile* is a version of the protocol, and a *condition* is a named set of faults. A violated *guarantee* fails
@@ -30,13 +30,11 @@ pub use search::SearchProgress;
 pub(crate) use search::SearchRunner;
 pub(crate) use search_results::SearchResults;
 
-use crate::cluster::{self, RepeatCommand};
+use crate::definitions::Definitions;
 use crate::error::CheckError;
-use crate::options::ModelOptions;
 use crate::replay::{ReplayError, ScenarioWriter};
-use crate::{isr, mirror_lag, replication, share_lag, timestamps};
 
-/// A family of models with common options: one variant of [`ModelOptions`].
+/// A family of models with common options: one variant of [`ModelOptions`](crate::ModelOptions).
 #[derive(Debug)]
 pub struct ModelFamily {
     /// The subcommand of `isrlab check`.
@@ -49,11 +47,13 @@ pub struct ModelFamily {
     pub(crate) summarize: fn(&mut ModelCheckResults),
 }
 
-/// One check: the models to search, the limits of the searches, and how to judge their results.
-#[derive(Clone, Debug)]
+/// The part of a check that all models share: the limits of the searches, and how to judge their results.
+#[derive(Clone, Debug, Default)]
 pub struct CheckRequest {
-    /// The models to search.
-    pub options: ModelOptions,
+    /// Whether no option selects a profile, a rule, a condition or a bound.
+    pub(crate) is_survey: bool,
+    /// The user's rules, formulas and invariants; `None` if the model takes none.
+    pub(crate) definitions: Option<Definitions>,
     /// The number of threads for all searches together; `None` uses all cores. A search that ends does not depend on it.
     pub threads: Option<usize>,
     /// The limit on states applies to each search, and the others to all together.
@@ -69,25 +69,9 @@ pub struct CheckRequest {
     /// Whether to skip the remaining searches once one has a wanted counterexample. The results then cover only
     /// the searches so far, and have no summary.
     pub stops_at_counterexample: bool,
-    /// Writes the command that ends each counterexample of the cluster model; `None` leaves it out.
-    pub repeat_command: Option<RepeatCommand>,
 }
 
 impl CheckRequest {
-    /// Returns a request without limits, which judges all guarantees.
-    pub fn new(options: ModelOptions) -> Self {
-        Self {
-            options,
-            threads: None,
-            limits: Limits::default(),
-            properties: Vec::new(),
-            gate: Gate::default(),
-            strict: false,
-            stops_at_counterexample: false,
-            repeat_command: None,
-        }
-    }
-
     /// Returns how much the check demands.
     pub fn strictness(&self) -> Strictness {
         Strictness::of(self.strict, &self.gate, self.is_about_own_work())
@@ -95,7 +79,7 @@ impl CheckRequest {
 
     /// Whether the user has given a rule, a formula or an invariant.
     fn is_about_own_work(&self) -> bool {
-        let definitions = self.options.definitions();
+        let definitions = self.definitions.as_ref();
         definitions.is_some_and(|definitions| definitions.has_own_work)
     }
 
@@ -166,7 +150,7 @@ impl CheckRequest {
             comparison,
             SnapshotComparison::AsExpected | SnapshotComparison::Unfinished
         );
-        self.options.is_survey() && is_as_stored && !self.names(property)
+        self.is_survey && is_as_stored && !self.names(property)
     }
 
     /// Whether the user asks for a counterexample to this property: by its name, or else because it is a guarantee.
@@ -198,37 +182,20 @@ impl CheckRequest {
         }
     }
 
-    /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
-    ///
-    /// # Errors
-    /// If the request is invalid, or two searches disagree.
-    pub fn run(
+    /// Runs the searches of a `family` with `search_all`, and completes their results.
+    pub(crate) fn run(
         &self,
+        family: &ModelFamily,
         on_progress: &mut dyn FnMut(SearchProgress),
+        search_all: impl FnOnce(&mut SearchRunner<'_>, &mut SearchResults) -> Result<(), CheckError>,
     ) -> Result<ModelCheckResults, CheckError> {
-        let family = self.options.family();
         let search = &mut SearchRunner::new(self, on_progress);
         let mut searched = SearchResults {
             check: family.name,
             ..SearchResults::default()
         };
 
-        let results = &mut searched;
-        match &self.options {
-            ModelOptions::Isr(options) => isr::search_all(options, search, results),
-            ModelOptions::Cluster(options) => {
-                let spaces = cluster::models(options, self.repeat_command)?;
-                search_spaces(&spaces, search, results)
-            }
-            ModelOptions::Replication(options) => {
-                search_spaces(&replication::models(options)?, search, results)
-            }
-            ModelOptions::Timestamps(options) => {
-                search_spaces(&timestamps::models(options)?, search, results)
-            }
-            ModelOptions::MirrorLag(options) => mirror_lag::search_all(options, search, results),
-            ModelOptions::ShareLag(options) => share_lag::search_all(options, search, results),
-        }?;
+        search_all(search, &mut searched)?;
         search.finish(&searched.reports);
 
         let mut results = searched.finish(family.question(self), self);
@@ -338,4 +305,10 @@ pub(crate) struct FaultCondition<Constants> {
     pub when: &'static str,
     /// The model's constants, apart from its size.
     pub faults: Constants,
+}
+
+/// Returns the `named` items once each, in the order of `all`. If none is named, it returns all.
+pub(crate) fn chosen<T: Copy + PartialEq>(all: &[T], named: &[T]) -> Vec<T> {
+    let is_chosen = |item: &T| named.is_empty() || named.contains(item);
+    all.iter().copied().filter(is_chosen).collect()
 }

@@ -111,7 +111,7 @@ impl<'a> SearchRunner<'a> {
         };
 
         // The searches for the user's formulas matter most, but do not come first. So with formulas, none is skipped.
-        let definitions = request.options.definitions();
+        let definitions = request.definitions.as_ref();
         let has_formulas = definitions.is_some_and(|definitions| !definitions.formulas.is_empty());
         if !request.stops_at_counterexample || has_formulas {
             return self.in_parallel(spaces, search, |report| Some(report));

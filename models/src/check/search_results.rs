@@ -109,7 +109,7 @@ impl SearchResults {
         let mut results = ModelCheckResults {
             check: self.check,
             about,
-            survey: request.options.is_survey(),
+            survey: request.is_survey,
             summary: self.warnings,
             glossaries: self.glossaries,
             terms: self.terms,

@@ -12,9 +12,10 @@ use isrlab_protocol::Profile;
 use isrlab_protocol::profile::{Defect, Fix};
 use itertools::{Itertools, izip};
 
+use super::lane::LaneKind;
 use super::options::ClusterOptions;
+use crate::check::chosen;
 use crate::error::CheckError;
-use crate::options::chosen;
 use crate::range::narrow;
 use crate::text::counted;
 
@@ -24,43 +25,6 @@ pub(crate) const BROKERS_MAX: usize = 4;
 const DEFAULT_FAULTS: u8 = 2;
 /// The largest number of records, delays or faults that an option accepts.
 const COUNT_MAX: u32 = 9;
-
-/// The kind of the messages in one direction of a connection. Offset queries count as fetches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
-#[strum(serialize_all = "kebab-case")]
-pub enum LaneKind {
-    /// A leader's proposal of an ISR.
-    AlterPartition,
-    /// The controller's answer to a proposal.
-    AlterPartitionResponse,
-    /// A broker's request for metadata.
-    MetadataFetch,
-    /// Metadata from the controller.
-    Metadata,
-    /// A follower's request to its leader.
-    Fetch,
-    /// The leader's answer to a follower.
-    FetchResponse,
-    /// A broker's heartbeat.
-    Heartbeat,
-}
-
-impl LaneKind {
-    /// The kinds that the search can delay: all but heartbeats.
-    pub const DELAYABLE: [Self; 6] = [
-        Self::AlterPartition,
-        Self::AlterPartitionResponse,
-        Self::MetadataFetch,
-        Self::Metadata,
-        Self::Fetch,
-        Self::FetchResponse,
-    ];
-
-    /// Returns the name in `--late` and `--steps`, such as `fetch-response`.
-    pub fn name(self) -> &'static str {
-        self.into()
-    }
-}
 
 /// A kind of fault with its own limit. It is an index into [`FAULTS`].
 #[derive(Clone, Copy)]

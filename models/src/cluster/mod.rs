@@ -14,6 +14,7 @@ mod bounds;
 mod choices;
 mod describe;
 mod effects;
+mod lane;
 mod ledger;
 mod model;
 mod nodes;
@@ -38,10 +39,9 @@ use itertools::Itertools;
 use crate::check::{Glossary, ModelCheckResults, ModelFamily, ProfileNoun, StateSpace, summary};
 use crate::error::CheckError;
 use bounds::Bounds;
-pub use bounds::LaneKind;
+pub use lane::LaneKind;
 use model::ClusterModel;
-pub use options::{ClusterOptions, RepeatCommand};
-pub use survey::SurveySearch;
+pub use options::{ClusterOptions, RepeatCommand, SurveySearch};
 
 const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, \
     request timeouts (but see --proposal-timeouts), \

@@ -3,11 +3,18 @@
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::{Defect, Fix};
 
-use super::bounds::LaneKind;
-use super::survey::SurveySearch;
+use super::lane::LaneKind;
 
 /// Writes the command that runs a check with these options. Only a front end knows how they are spelt.
 pub type RepeatCommand = fn(&ClusterOptions) -> String;
+
+/// A built-in search.
+#[derive(Debug, PartialEq)]
+pub struct SurveySearch {
+    /// The name in the results, such as `cleared-elr`.
+    pub name: String,
+    pub(super) options: ClusterOptions,
+}
 
 /// Selects versions of Kafka, the size of the cluster, and how often each fault may happen. Each count is at most 9.
 #[derive(Clone, Debug, Default, PartialEq)]

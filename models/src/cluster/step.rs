@@ -13,7 +13,8 @@ use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::broker::BrokerTimer;
 use isrlab_protocol::node::{Body, ConnectionId, Generation};
 
-use super::bounds::{BROKERS_MAX, BoundedFault, LaneKind};
+use super::bounds::{BROKERS_MAX, BoundedFault};
+use super::lane::LaneKind;
 
 /// The links to the controller come first, then those between brokers, then one for each record.
 pub(crate) const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;

@@ -6,16 +6,8 @@ use std::sync::LazyLock;
 
 use isrlab_protocol::profile::{Defect, Fix};
 
-use super::bounds::LaneKind;
-use super::options::ClusterOptions;
-
-/// A built-in search.
-#[derive(Debug, PartialEq)]
-pub struct SurveySearch {
-    /// The name in the results, such as `cleared-elr`.
-    pub name: String,
-    pub(super) options: ClusterOptions,
-}
+use super::lane::LaneKind;
+use super::options::{ClusterOptions, SurveySearch};
 
 impl SurveySearch {
     /// Returns all built-in searches, each before its control.

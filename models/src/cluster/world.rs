@@ -15,9 +15,10 @@ use isrlab_protocol::properties::partition::PartitionView;
 use isrlab_protocol::properties::{Property, PropertySet};
 use smallvec::SmallVec;
 
-use super::bounds::{Bounds, FaultBudget, LaneKind};
+use super::bounds::{Bounds, FaultBudget};
 use super::choices::Choices;
 use super::effects::HandlerEffect;
+use super::lane::LaneKind;
 use super::ledger::{Ledger, LedgerRecord};
 use super::nodes::{HandlerInput, Handlers, Nodes, REPLICA, message};
 use super::shared::Shared;

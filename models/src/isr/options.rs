@@ -2,7 +2,7 @@
 
 use isrlab_sim::engine::SimDuration;
 
-use super::setting::{Behaviour, InitialStates};
+use super::setting::{Behaviour, DEFAULT_MESSAGES, InitialStates};
 use crate::definitions::Definitions;
 
 /// A time in the model.
@@ -45,7 +45,7 @@ pub struct IsrOptions {
 
 impl IsrOptions {
     /// The default of [`Self::messages`] for a built-in rule.
-    pub const DEFAULT_MESSAGES: u8 = 4;
+    pub const DEFAULT_MESSAGES: u8 = DEFAULT_MESSAGES;
 
     pub(crate) fn is_survey(&self) -> bool {
         let Self {

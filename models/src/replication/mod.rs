@@ -13,9 +13,9 @@
 //!
 //! We add an optional [`CommitTracking`]: the records that a true leader ever committed.
 
+use crate::check::chosen;
 use crate::check::{ModelFamily, StateSpace, summary};
 use crate::error::CheckError;
-use crate::options::chosen;
 
 mod action;
 mod constants;

@@ -6,8 +6,8 @@ use super::model::TimestampConstants;
 use super::profile::{CONDITIONS, DEFAULT_RULES, TimestampCondition};
 use super::state::RECORDS_MAX;
 use crate::check::FaultCondition;
+use crate::check::chosen;
 use crate::error::CheckError;
-use crate::options::chosen;
 use crate::range::narrow;
 
 /// The highest value of `--max-clock`. Each further tick multiplies the possible clocks and timestamps.

@@ -34,11 +34,11 @@ pub(crate) fn results(line: &str) -> ModelCheckResults {
     for (name, value) in of_search {
         let number = || value.parse::<u64>().expect("a number");
         match name {
-            "max-states" => request.limits.max_states = Some(number()),
-            "threads" => request.threads = Some(number() as usize),
-            "timeout-s" => request.limits.timeout = Some(Duration::from_secs(number())),
-            "property" => request.properties.push(value.to_owned()),
-            "require" => request.gate.require.push(value.to_owned()),
+            "max-states" => request.check.limits.max_states = Some(number()),
+            "threads" => request.check.threads = Some(number() as usize),
+            "timeout-s" => request.check.limits.timeout = Some(Duration::from_secs(number())),
+            "property" => request.check.properties.push(value.to_owned()),
+            "require" => request.check.gate.require.push(value.to_owned()),
             _ => {}
         }
     }

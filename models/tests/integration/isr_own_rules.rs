@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use isrlab::model_args::ModelArgs;
-use isrlab_checker::{Limits, Verdict};
-use isrlab_models::check::CheckRequest;
+use isrlab_checker::Verdict;
 use isrlab_models::isr::properties::{self, LEAVES_ISR, REJOINS_ISR, STAYS_IN_ISR, TOLERATES};
 use isrlab_models::isr::{
     Behaviour, Counter, Graph, InitialStates, IsrOptions, OWN, PropertyGroup, SearchBudget,
     Setting, exact_bound, settings,
 };
-use isrlab_models::{Definitions, ModelOptions};
+use isrlab_models::{Definitions, ModelOptions, ModelRequest};
 use isrlab_protocol::IsrProfile;
 use isrlab_protocol::expression::Expression;
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
@@ -33,7 +32,8 @@ pub(crate) fn values(rule: &str, options: &str) -> IsrOptions {
     }
 
     let args = ModelArgs::from_parameters("isr", &parameters).expect(options);
-    let ModelOptions::Isr(values) = args.request(|_, _| ()).expect(options).options else {
+    let request = args.request(|_, _| ()).expect(options);
+    let ModelOptions::Isr(values) = request.options().clone() else {
         panic!("the options of another model");
     };
     let rule = RuleFile::parse(rule, "mine").unwrap_or_else(|error| panic!("{error}"));
@@ -214,20 +214,16 @@ fn only_a_rule_that_may_be_unsafe_gets_late_removals() {
 }
 
 /// Returns the request that checks a rule file.
-fn request(rule: &str, options: &str) -> CheckRequest {
-    CheckRequest {
-        threads: Some(1),
-        // The default limit would make the result depend on the speed of the machine.
-        limits: Limits {
-            timeout: Some(Duration::from_secs(3_600)),
-            ..Limits::default()
-        },
-        ..CheckRequest::new(ModelOptions::Isr(values(rule, options)))
-    }
+fn request(rule: &str, options: &str) -> ModelRequest {
+    let mut request = ModelRequest::new(ModelOptions::Isr(values(rule, options)));
+    request.check.threads = Some(1);
+    // The default limit would make the result depend on the speed of the machine.
+    request.check.limits.timeout = Some(Duration::from_secs(3_600));
+    request
 }
 
 /// Runs the check, and returns the verdict and the detail of a property.
-fn verdict(request: &CheckRequest, property: &str) -> (Verdict, String) {
+fn verdict(request: &ModelRequest, property: &str) -> (Verdict, String) {
     let results = request.run(&mut |_| ()).expect("a valid request");
     let sentence = results
         .sentences
@@ -253,11 +249,9 @@ fn unsafe_rules_violate_a_guarantee() {
         "joins = 'base || min_isr > 1'",
     ] {
         // The searches after the counterexample are the large ones.
-        let request = CheckRequest {
-            properties: vec!["has-committed".into()],
-            stops_at_counterexample: true,
-            ..request(rule, "start=established behaviour=any")
-        };
+        let mut request = request(rule, "start=established behaviour=any");
+        request.check.properties = vec!["has-committed".into()];
+        request.check.stops_at_counterexample = true;
         let found = verdict(&request, "has-committed");
         assert_eq!(found.0, Verdict::Violated, "{rule}");
     }

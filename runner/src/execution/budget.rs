@@ -6,9 +6,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use isrlab_sim::WORK_PER_CHECK;
-use isrlab_sim::spec::ClusterSpec;
 
 use crate::execution::panic::catch_panic;
+use crate::execution::run::event_cost;
 use crate::{
     Cell, Control, PlanProgress, Repeating, RunError, RunRecord, parallel, run_unobserved,
 };
@@ -20,18 +20,6 @@ pub(crate) const COST_MAX: u64 = 40_000_000;
 /// A run is repeated only if the budget still has this many times the cost of the original run. The margin is needed
 /// because a changed run can have more events.
 const COST_RESERVE_FACTOR: u64 = 2;
-
-/// An event costs one more for each such number of replicas. Measured: 0.14 µs with 3 replicas, and 0.4 to 1.4 µs with 4,500.
-const REPLICAS_PER_COST: usize = 300;
-
-/// Returns the cost of one event. It is higher in a wide cluster, because each request covers many partitions.
-pub(crate) fn event_cost(spec: &ClusterSpec) -> u64 {
-    let replicas: usize = spec
-        .partitions()
-        .map(|partition| partition.replicas.len())
-        .sum();
-    1 + (replicas / REPLICAS_PER_COST) as u64
-}
 
 /// The error for a run that was not repeated to its end, because the [`Budget`] ran out or the user interrupted.
 pub(crate) struct LeftOut;

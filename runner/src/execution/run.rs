@@ -15,7 +15,6 @@ use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Su
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use serde::{Deserialize, Serialize};
 
-use super::budget::event_cost;
 use super::throttle_lists::WithLists;
 use super::{evaluate, not_simulated, settling, unused, unvalidated};
 use crate::execution::digest::{RunDigest, lacks_test};
@@ -370,4 +369,16 @@ pub fn run_unobserved(
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunRecord>, RunError> {
     Ok(run(cell, seed, Sampling::ForChecks, &mut NoObserver, keep_going)?.map(|run| run.record))
+}
+
+/// An event costs one more for each such number of replicas. Measured: 0.14 µs with 3 replicas, and 0.4 to 1.4 µs with 4,500.
+const REPLICAS_PER_COST: usize = 300;
+
+/// Returns the cost of one event. It is higher in a wide cluster, because each request covers many partitions.
+pub(crate) fn event_cost(spec: &isrlab_sim::spec::ClusterSpec) -> u64 {
+    let replicas: usize = spec
+        .partitions()
+        .map(|partition| partition.replicas.len())
+        .sum();
+    1 + (replicas / REPLICAS_PER_COST) as u64
 }

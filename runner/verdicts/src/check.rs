@@ -3,10 +3,12 @@
 use std::ops::Deref;
 
 use isrlab_sim::event::Cause;
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Excuse, Explanation, Judgement, Observation, Observed, Outcome, Policy, RunDifference, judge,
+    Excuse, Explanation, Finding, Judgement, Observation, Observed, Outcome, Policy, RunDifference,
+    judge,
 };
 
 /// The word for a check in `checks.csv` and in JSON. It sums up the result and the excuse, and decides nothing.
@@ -136,5 +138,13 @@ impl Check {
             Some(Cause::Unknown) if is_settled => String::new(),
             Some(cause) => cause.explanation_under(rule),
         }
+    }
+}
+
+impl Finding {
+    /// Returns the findings of a run, the most serious first.
+    pub fn all_in(checks: &[Check]) -> Vec<Finding> {
+        let findings = checks.iter().filter_map(|check| Finding::of(check));
+        findings.sorted().dedup().collect()
     }
 }

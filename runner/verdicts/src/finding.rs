@@ -9,10 +9,9 @@ use std::fmt;
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::EXPECTATION;
 use isrlab_sim::event::Cause;
-use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, CheckId, CheckKind, Foreseen, Observation, Observed};
+use crate::{CheckId, CheckKind, Foreseen, Observation, Observed};
 
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,12 +65,6 @@ impl Finding {
         } else {
             Finding::shown_by(check)
         }
-    }
-
-    /// Returns the findings of a run, the most serious first.
-    pub fn all_in(checks: &[Check]) -> Vec<Finding> {
-        let findings = checks.iter().filter_map(|check| Finding::of(check));
-        findings.sorted().dedup().collect()
     }
 
     /// Whether a run has put records at risk (`candidates-complete`).

@@ -9,7 +9,6 @@
 
 use std::cmp::Ordering;
 
-use super::ProducerFindings;
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
 use isrlab_protocol::client::Shortage;
@@ -131,12 +130,12 @@ impl Timeline {
     }
 
     /// Whether the listed outages cover the whole period.
-    fn covers(&self, period: &Outage) -> bool {
+    pub(super) fn covers(&self, period: &Outage) -> bool {
         self.overlap(period) == period.length()
     }
 
     /// Returns the gap between each [unresolved](Outage::is_unresolved) outage and the next one.
-    fn unresolved_gaps(&self) -> impl Iterator<Item = Outage> {
+    pub(super) fn unresolved_gaps(&self) -> impl Iterator<Item = Outage> {
         let pairs = self.listed.iter().zip(self.listed.iter().skip(1));
         pairs
             .filter(|(earlier, _)| earlier.is_unresolved)
@@ -232,34 +231,6 @@ impl Outages {
     pub const MISSED: &str = "the load missed a period that could have broken the limit: a partition could not \
         commit, and for some of that time no record waited there. The load must run then, and reach each partition \
         every second, as with partition = \"round-robin\"";
-
-    /// Joins each [unresolved](Outage::is_unresolved) outage with the next one, if no write can have succeeded between
-    /// them. That is so if the partition was [impaired](Self::impaired) throughout. It is also assumed for one
-    /// producer, if its next record came within the threshold and was late too.
-    pub(super) fn close_gaps(&mut self, producers: &mut [ProducerFindings]) {
-        let impaired = &self.impaired.partitions;
-        for producer in producers {
-            let mut gaps = Vec::new();
-            for &(partition, ref timeline) in &producer.waits.by_partition {
-                let own = timeline.unresolved_gaps().filter(|gap| {
-                    gap.length() <= self.threshold || impaired[partition].covers(gap)
-                });
-                gaps.extend(own.map(|gap| (partition, gap)));
-            }
-            for (partition, gap) in gaps {
-                producer.waits.add_outage(partition, gap);
-                self.observed.add(partition, gap);
-            }
-        }
-
-        // The next outage of a partition can be that of another producer.
-        for (partition, impaired) in PartitionIndex::enumerate(impaired) {
-            let gaps = self.observed.partitions[partition].unresolved_gaps();
-            for gap in gaps.filter(|gap| impaired.covers(gap)).collect::<Vec<_>>() {
-                self.observed.add(partition, gap);
-            }
-        }
-    }
 
     /// Returns the [impaired](Self::impaired) periods that the load missed. Those that are no longer listed all count.
     ///

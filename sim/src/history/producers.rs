@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use super::{Outage, RecordCounts, Timeline};
+use super::{Outage, Outages, RecordCounts, Timeline};
 use crate::engine::SimDuration;
 use crate::event::PartitionIndex;
 use isrlab_protocol::Acks;
@@ -26,7 +26,7 @@ pub struct ProducerFindings {
     pub has_unknown_losses: bool,
     /// The partitions in which an outage of its own records never ended.
     pub open_outages: Vec<PartitionIndex>,
-    /// See [`super::Outages::has_missed_failures`].
+    /// See [`Outages::has_missed_failures`].
     pub has_missed_failures: bool,
     /// How long its records waited.
     pub waits: ProducerWaits,
@@ -66,5 +66,35 @@ impl ProducerWaits {
         let (_, timeline) = &mut timelines[index];
         timeline.add(outage);
         self.outages.add(outage);
+    }
+}
+
+impl Outages {
+    /// Joins each [unresolved](Outage::is_unresolved) outage with the next one, if no write can have succeeded between
+    /// them. That is so if the partition was [impaired](Self::impaired) throughout. It is also assumed for one
+    /// producer, if its next record came within the threshold and was late too.
+    pub(super) fn close_gaps(&mut self, producers: &mut [ProducerFindings]) {
+        let impaired = &self.impaired.partitions;
+        for producer in producers {
+            let mut gaps = Vec::new();
+            for &(partition, ref timeline) in &producer.waits.by_partition {
+                let own = timeline.unresolved_gaps().filter(|gap| {
+                    gap.length() <= self.threshold || impaired[partition].covers(gap)
+                });
+                gaps.extend(own.map(|gap| (partition, gap)));
+            }
+            for (partition, gap) in gaps {
+                producer.waits.add_outage(partition, gap);
+                self.observed.add(partition, gap);
+            }
+        }
+
+        // The next outage of a partition can be that of another producer.
+        for (partition, impaired) in PartitionIndex::enumerate(impaired) {
+            let gaps = self.observed.partitions[partition].unresolved_gaps();
+            for gap in gaps.filter(|gap| impaired.covers(gap)).collect::<Vec<_>>() {
+                self.observed.add(partition, gap);
+            }
+        }
     }
 }

@@ -223,7 +223,7 @@ impl Finding {
         let (value, unit) = self.value_and_unit();
         let comparison = match self.verdict {
             Verdict::Inconclusive => SnapshotComparison::Unfinished,
-            _ if request.options.is_survey() => self.compare(),
+            _ if request.is_survey => self.compare(),
             _ => SnapshotComparison::NotInTable,
         };
 

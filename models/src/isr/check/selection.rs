@@ -18,6 +18,7 @@ use isrlab_sim::spec::invariant::{InvariantSpec, StateQuantity};
 use itertools::{Itertools, iproduct};
 
 use super::table::MAX_REPLICAS;
+use crate::check::chosen;
 use crate::error::CheckError;
 use crate::isr::custom::{has_own_durations, shorter_log};
 use crate::isr::hidden::visible_counts;
@@ -26,7 +27,6 @@ use crate::isr::properties;
 use crate::isr::setting::{
     Behaviour, Custom, InitialStates, MAX_RECORDS, MAX_TICKS, PropertyGroup, Setting,
 };
-use crate::options::chosen;
 use crate::range::narrow;
 use crate::text::seconds;
 

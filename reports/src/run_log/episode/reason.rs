@@ -77,6 +77,7 @@ pub(crate) enum Reason {
 
 impl Reason {
     /// Returns the label for tables, and a clause in the past tense.
+    #[expect(clippy::too_many_lines, reason = "one arm for each reason")]
     fn wordings(&self) -> [String; 2] {
         let wordings: [&str; 2] = match self {
             Self::Obstacle(obstacle) => {
