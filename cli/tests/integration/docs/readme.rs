@@ -77,7 +77,7 @@ fn follow_findings_on_isr(runner: &mut PageRunner) {
     );
     runner.assert_printed(
         "isrlab replay kafka-19996 --verbose",
-        &["at least 152.02 s"],
+        &["at least 154.67 s"],
     );
     assert_fits_screen(&runner.outputs["isrlab check isr"], 38);
     let xml = runner.lab.read("survey.xml");

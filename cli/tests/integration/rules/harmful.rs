@@ -161,9 +161,9 @@ fn a_violation_in_a_larger_cluster_is_not_green() {
     let small = "--lag 2 --start established --behaviour any";
     let line = format!("{CHECK} --rule minority.toml {small}");
     lab.run_line(&line)
-        .code(0)
+        .code(3)
         .out_has("Not confirmed: minority may violate has-committed")
-        .out_has("Passed, with ")
+        .out_has("\nIncomplete.")
         .out_has("? not confirmed")
         .out_has("3 followers (2 hidden)")
         .out_has("The other followers let the high watermark rise");
@@ -179,12 +179,12 @@ fn a_violation_in_a_larger_cluster_is_not_green() {
     ] {
         lab.write("mine.toml", rule);
         lab.run_line(&format!("{CHECK} --rule mine.toml {small}"))
-            .code(0)
+            .code(3)
             .out_has("Not confirmed: mine may violate");
     }
 }
 
-/// `--strict` also fails an untested property, so these searches need each start and each behaviour.
+/// An untested property also makes a check incomplete, so these searches need each start and each behaviour.
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn strict_fails_a_violation_that_is_not_confirmed() {

@@ -55,18 +55,33 @@ fn each_listed_replay_has_its_exit_code() {
 #[ignore = "slow: .ci/run"]
 fn each_listed_sweep_and_search_has_its_exit_code() {
     let lab = lab();
-    std::fs::create_dir(lab.path("edited-results")).unwrap();
+    let search = "isrlab fuzz one-required-copy.toml --seeds 1 --strict --out";
+
+    // Version 0.1.0 wrote this folder, so its plan has another digest.
+    std::fs::create_dir(lab.path("old-results")).unwrap();
     for path in files(&root().join("cli/tests/edited-results")) {
         std::fs::copy(
             &path,
-            lab.path("edited-results").join(path.file_name().unwrap()),
+            lab.path("old-results").join(path.file_name().unwrap()),
         )
         .unwrap();
     }
+    let old = lab.read("old-results/disk-loss.toml");
+    lab.run_line(&format!("{search} old-results"))
+        .code(2)
+        .err_has("holds the examples of another search");
+    assert_eq!(lab.read("old-results/disk-loss.toml"), old);
 
     // Several mistakes give the exit code 2, and the table is about this one.
-    lab.run_line("isrlab fuzz one-required-copy.toml --seeds 1 --out edited-results --strict")
+    let search = format!("{search} edited-results");
+    lab.run_line(&search).code(1);
+    let example = "edited-results/disk-loss.toml";
+    let edited = format!("# mine\n{}", lab.read(example));
+    lab.write(example, &edited);
+    lab.run_line(&search)
+        .code(2)
         .err_has("disk-loss.toml was edited");
+    assert_eq!(lab.read(example), edited);
 
     assert_listed_codes(&lab, |command| !command.starts_with("replay "));
 }

@@ -82,7 +82,11 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         0,
         &["longest outage 25.41 s", "25.40 s 25.41 s leader slow"],
     ),
-    ("loss-before-healing", 0, &["records lost 89 of 101"]),
+    (
+        "loss-before-healing",
+        3,
+        &["records lost 89 of 101", "? the run was cut short"],
+    ),
     (
         "loss-missing-in-table",
         0,
