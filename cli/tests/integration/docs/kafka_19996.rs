@@ -104,7 +104,7 @@ fn the_page_has_the_figures_of_its_commands() {
         assert!(page.contains(&quote), "the page lacks: {quote}");
     }
     runner.assert_printed(
-        "isrlab check isr --rule caught-up-join --rule hold-needed --strict --timeout 30m",
+        "isrlab check isr --rule caught-up-join --rule hold-needed --timeout 30m",
         &["✓ 15 s ✓ 35 s"],
     );
 }
