@@ -72,7 +72,7 @@ impl ProfileNoun {
     }
 }
 
-/// The output of [`CheckRequest::run`]. It contains nothing that depends on the clock.
+/// The output of [`ModelRequest::run`](crate::ModelRequest::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
 pub struct ModelCheckResults {
     /// The name of the check.
