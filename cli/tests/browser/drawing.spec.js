@@ -233,7 +233,7 @@ test("the first screen has all parts, and none moves with the verdict", async ({
   await inject(link(page, "2 to 3"), "Slow down");
   await expect(link(page, "2 to 3")).toHaveText("slow");
   await idle(page);
-  await expect(page.locator("#verdict .verdict")).toContainText("Passed, with 1 warning");
+  await expect(page.locator("#verdict .verdict")).toContainText("Done: nothing was expected");
   expect(await boxes()).toEqual(before);
 
   // The slider lies over the chart's plot area.
