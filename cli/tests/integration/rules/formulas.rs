@@ -389,8 +389,9 @@ fn a_share_formula_is_searched_with_three_records_under_deletion() {
     );
     let check = "isrlab check share-lag --rule";
 
+    // Two records violate nothing, but leave parts of the formula untested.
     lab.run_line(&format!("{check} floor.toml --records 2"))
-        .code(0);
+        .code(3);
     let out = lab.run_line(&format!("{check} floor.toml")).code(1).out;
     let sizes = "It has 2 records, but 3 records under deletion.";
     assert!(unwrapped(&out).contains(sizes), "{out}");
