@@ -6,13 +6,15 @@
 //!
 //! The rules are heuristics. Their limits are a compromise between missing a reason and blaming a coincidence.
 
+use std::ops::Range;
+
 use isrlab_protocol::client::Shortage;
 use isrlab_protocol::{Acks, ProduceError, Profile};
 use isrlab_sim::event::BrokerChangeKind::{Resumed, Unfenced};
 use isrlab_sim::event::Unavailability::{self, *};
 use isrlab_sim::event::{Change, QuorumState, Resource, Scope};
 use isrlab_sim::history::Outage;
-use isrlab_sim::spec::{BrokerFault, FaultEffect, Node, ProducerSpec, ThrottleSide};
+use isrlab_sim::spec::{BrokerFault, FailoverCause, FaultEffect, Node, ProducerSpec, ThrottleSide};
 use isrlab_sim::summary::{HwPause, WaitEnd};
 use itertools::{Itertools, chain, izip};
 
@@ -321,11 +323,61 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 
     for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {
-        if matches!(fault.effect, FaultEffect::Controller(..)) {
+        let FaultEffect::Controller(cause, _) = fault.effect else {
+            continue;
+        };
+        for occurrence in occurrences {
+            // With ZooKeeper, a paused controller is replaced when its session expires.
+            let mut inactive = occurrence.start_ns()..occurrence.end_ns();
+            if cause == FailoverCause::Pause && facts.run.spec.profile.controller.has_zookeeper() {
+                inactive.end = inactive
+                    .end
+                    .min(inactive.start + session_timeout.as_nanos());
+                if let Some((leader, wait)) = wait_for_paused_controller(facts, occurrence) {
+                    let after_failover = blocked.within(&wait).without(&inactive.clone().into());
+                    analysis.share(Reason::OldController(leader), &after_failover);
+                }
+            }
             let reason = Reason::NoController(fault.name.clone());
-            analysis.share(reason, &blocked.intersection(&periods_of(occurrences)));
+            analysis.share(reason, &blocked.within(&inactive));
         }
     }
+}
+
+/// Returns the leader that proposed the partition's first ISR change during a `pause` of a ZooKeeper cluster's
+/// controller, and the time until that change was made or the pause ended.
+fn wait_for_paused_controller(
+    facts: &PartitionFacts<'_>,
+    pause: &Occurrence,
+) -> Option<(i32, Range<u64>)> {
+    // Earlier leaders write to ZooKeeper themselves.
+    facts
+        .run
+        .spec
+        .profile
+        .controller
+        .alter_partition_version()?;
+
+    let time = pause.start_ns()..pause.end_ns();
+    let changes = facts.run.log.changes.iter();
+    let mut changes = changes.filter(|(at, _)| time.contains(&at.as_nanos()));
+    let (leader, proposed_ns) = changes.find_map(|(at, change)| match *change {
+        Change::IsrProposed {
+            partition, broker, ..
+        } if partition == facts.index => Some((broker, at.as_nanos())),
+        _ => None,
+    })?;
+    let made = changes
+        .find(|(_, change)| matches!(change, Change::Isr(isr) if isr.partition == facts.index));
+
+    let timeout_ns = facts
+        .run
+        .spec
+        .replication
+        .controller_socket_timeout
+        .as_nanos();
+    let end_ns = made.map_or(time.end, |(at, _)| at.as_nanos());
+    Some((leader, proposed_ns..end_ns.min(proposed_ns + timeout_ns)))
 }
 
 /// Blames a Kafka bug that makes the leader's requests to change the ISR fail. The leader then cannot remove a failed

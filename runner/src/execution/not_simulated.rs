@@ -200,7 +200,7 @@ fn depends_on_flush_time(cell: &Cell, summary: &RunSummary) -> bool {
         && metrics.any(|metric| LATENCIES.contains(&metric.id))
 }
 
-/// Whether an `effect` delays the `active` voter, or so many voters that the others are no majority, by their timeout.
+/// Whether an `effect` delays the `active` voter, or at least half of the voters, by their fetch timeout.
 /// With `None`, any voter counts as the active one.
 fn slows_quorum(spec: &ClusterSpec, active: Option<usize>, effect: &FaultEffect) -> bool {
     let quorum = &spec.quorum;

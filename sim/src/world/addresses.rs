@@ -2,7 +2,7 @@
 //!
 //! A broker has one *channel* for each kind of request. A channel keeps the address of one voter until a request to it
 //! fails, even if the broker has long learned of the next active controller. An old voter that runs or has stopped
-//! refuses a request at once. One that is paused, cut off or without power is *silent*, so the request waits.
+//! refuses a request immediately. A voter that is paused, cut off or without power is *silent*, so the request waits.
 //!
 //! Heartbeats find that out within seconds. But the channel for AlterPartition is idle while no ISR changes, so the
 //! next change can wait for 30 s, any time after the failover. Fetches of metadata follow the quorum, and never wait here.

@@ -110,3 +110,11 @@ fn the_limit_on_record_locks_is_the_reason_only_if_members_wait_for_it() {
         );
     }
 }
+
+#[test]
+fn a_replaced_zookeeper_controller_is_an_old_one_and_not_a_missing_one() {
+    let out = replay("replaced-zookeeper-controller.toml");
+    let reason = "The leader on broker 1 waited for the old controller, whose address it had kept";
+    assert_eq!(reasons(&out), [reason]);
+    assert!(!out.contains("no active controller"), "{out}");
+}

@@ -43,7 +43,7 @@ pub(crate) enum Reason {
     NoMajority,
     /// The same, while fewer than `min.insync.replicas` replicas could have been in sync.
     NoMajorityOrReplicas,
-    /// The leader with this id sent an ISR change to a silent voter that was no longer active.
+    /// The leader with this id sent an ISR change to a silent controller that was no longer active.
     OldController(i32),
     /// A replica from outside the ISR was elected.
     UncleanElection,
