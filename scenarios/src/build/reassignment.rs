@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use isrlab_sim::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
 use serde::Deserialize;
 
-use super::recorded::BYTE_ORDER_MARK;
 use super::{Blueprint, InputFiles};
 use crate::document::Location;
 use crate::file::Fault;
@@ -189,11 +188,10 @@ fn parse_plan(
 ) -> Result<Targets, Problem> {
     let file = excerpt(name);
     // The message of serde is dropped, because it may quote the file.
-    let ReassignmentPlan { partitions } =
-        serde_json::from_str(text.trim_start_matches(BYTE_ORDER_MARK)).or_else(|error| {
-            let message = format!("{file}:{}: is not a reassignment plan", error.line());
-            at.refuse("file", message, ACCEPTED)
-        })?;
+    let ReassignmentPlan { partitions } = serde_json::from_str(text).or_else(|error| {
+        let message = format!("{file}:{}: is not a reassignment plan", error.line());
+        at.refuse("file", message, ACCEPTED)
+    })?;
     if partitions.is_empty() {
         return at.refuse("file", format!("{file}: has no partitions"), ACCEPTED);
     }

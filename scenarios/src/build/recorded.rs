@@ -19,7 +19,7 @@ use crate::allow::unused::UnusedSetting;
 use crate::document::Location;
 use crate::file::{Arrivals, Producer};
 use crate::text::diagnostic::Problem;
-use crate::text::source::position;
+use crate::text::read::decode;
 use crate::text::suggest::{excerpt, nearest};
 
 /// Maximum size of an input file, whose whole text stays in memory.
@@ -28,8 +28,6 @@ const BYTES_MAX: u64 = 512 * 1024 * 1024;
 const ROWS_MAX: usize = 10_000_000;
 /// A file that begins at this time or later has Unix times. It is in September 2001.
 const UNIX_TIME_MIN: SimTime = SimTime::from_secs(1_000_000_000);
-/// Spreadsheets and some editors write this character at the start of a file.
-pub(super) const BYTE_ORDER_MARK: char = '\u{FEFF}';
 
 /// The description of a valid CSV file in error messages.
 const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, time_ms or time_s in rising order, and \
@@ -222,14 +220,8 @@ impl InputFiles {
             return Err(FileError::TooLarge);
         }
 
-        let bytes = crate::text::read::to_utf8(bytes);
-        let text: Arc<str> =
-            str::from_utf8(&bytes)
-                .map(Arc::from)
-                .map_err(|error| FileError::Line {
-                    line: position(&bytes, error.valid_up_to()).line as u64,
-                    reason: "is not UTF-8".to_owned(),
-                })?;
+        // Only ASCII matters in these files, so a title or a note may be in any code page.
+        let text: Arc<str> = decode(&bytes).text.into();
         self.files.push(InputFile {
             name: name.to_owned(),
             text: text.clone(),
@@ -374,7 +366,7 @@ impl Columns {
         let mut records: Option<usize> = None;
         let mut ignored = Vec::new();
         for (index, name) in header.iter().enumerate() {
-            let name = name.trim_start_matches(BYTE_ORDER_MARK).to_lowercase();
+            let name = name.to_lowercase();
             let is_time = matches!(name.as_str(), "time_ns" | "time_us" | "time_ms" | "time_s");
             let is_records = name == "records";
             if (is_time && time.is_some()) || (is_records && records.is_some()) {

@@ -7,7 +7,7 @@ use itertools::Itertools;
 use super::dump::{self, Refusal, Section};
 use super::java;
 use crate::text::diagnostic::LoadError;
-use crate::text::read::{FILE_BYTES_MAX, read_bytes};
+use crate::text::read::{FILE_BYTES_MAX, decode, read_bytes};
 
 /// The help text that shows how to convert YAML or JSON to Java properties.
 pub(crate) const YAML_HELP: &str = "isrlab reads no YAML or JSON. Extract the settings of one broker or client, and pass \
@@ -39,9 +39,8 @@ pub(super) fn read_sections(path: &Path, check_kind: KindCheck) -> Result<Vec<Se
         }
         error
     })?;
-    let text = String::from_utf8_lossy(&bytes);
-    let has_byte_order_mark = text.starts_with('\u{FEFF}');
-    let text = text.trim_start_matches('\u{FEFF}');
+    let text = &*decode(&bytes).text;
+    let has_byte_order_mark = bytes.starts_with("\u{FEFF}".as_bytes());
 
     let sections = dump::sections(text).map_err(|refusal| refusal_error(refusal, &file))?;
     if !sections.is_empty() {

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::file::schema::SchemaNode;
 use crate::import::{YAML_HELP, is_dump, is_yaml, looks_like_settings};
 use crate::text::diagnostic::LoadError;
-use crate::text::read::to_utf8;
+use crate::text::read::decode;
 
 /// Number of bytes at the start of a file that decide its kind.
 const HEAD_BYTES: u64 = 64 * 1024;
@@ -44,9 +44,7 @@ impl FileKind {
         let mut head = Vec::new();
         let file = std::fs::File::open(path).ok()?;
         file.take(HEAD_BYTES).read_to_end(&mut head).ok()?;
-        let head = to_utf8(head);
-        let text = String::from_utf8_lossy(&head);
-        if let Some(kind) = FileKind::of_text(path, text.trim_start_matches('\u{FEFF}')) {
+        if let Some(kind) = FileKind::of_text(path, &decode(&head).text) {
             return Some(kind);
         }
 

@@ -1,5 +1,6 @@
 //! Reads an input file up to a size limit, and turns each failure into a message for the user.
 
+use std::borrow::Cow;
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -41,20 +42,23 @@ pub(crate) fn read_bytes(
             noun.contains("scenario").then(|| help.to_owned()),
         ));
     }
-    Ok(to_utf8(bytes))
+    Ok(bytes)
 }
 
-/// Converts a text in UTF-16 that starts with a byte order mark. Windows PowerShell writes such files for `>`.
-/// Other bytes stay as they are.
-pub(crate) fn to_utf8(bytes: Vec<u8>) -> Vec<u8> {
-    let to_unit = match bytes[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return bytes,
-    };
-    let (pairs, _) = bytes[2..].as_chunks();
-    let units: Vec<u16> = pairs.iter().map(|&pair| to_unit(pair)).collect();
-    String::from_utf16_lossy(&units).into_bytes()
+/// The text of a file, without a byte order mark.
+pub(crate) struct Decoded<'a> {
+    /// Has U+FFFD in place of invalid bytes.
+    pub text: Cow<'a, str>,
+    pub has_invalid_bytes: bool,
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes for `>`.
+pub(crate) fn decode(bytes: &[u8]) -> Decoded<'_> {
+    let (text, _encoding, has_invalid_bytes) = encoding_rs::UTF_8.decode(bytes);
+    Decoded {
+        text,
+        has_invalid_bytes,
+    }
 }
 
 /// Reads a regular file in UTF-8 or UTF-16. The arguments are those of [`read_bytes`].
@@ -75,14 +79,19 @@ pub(crate) fn read_file(
         return Err(error(path, &message, None));
     }
 
-    String::from_utf8(read_bytes(path, noun, suggest)?).map_err(|invalid| {
-        let mut error = error(path, "is not UTF-8 here", None);
-        error.0.position = Some(position(
-            invalid.as_bytes(),
-            invalid.utf8_error().valid_up_to(),
-        ));
-        error
-    })
+    let bytes = read_bytes(path, noun, suggest)?;
+    let Decoded {
+        text,
+        has_invalid_bytes,
+    } = decode(&bytes);
+    if has_invalid_bytes {
+        let help = "save the file as UTF-8".to_owned();
+        let mut error = error(path, "is not UTF-8 here", Some(help));
+        let first_invalid = text.find(char::REPLACEMENT_CHARACTER);
+        error.0.position = first_invalid.map(|offset| position(text.as_bytes(), offset));
+        return Err(error);
+    }
+    Ok(text.into_owned())
 }
 
 fn error(path: &Path, message: &str, help: Option<String>) -> LoadError {
