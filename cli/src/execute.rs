@@ -11,9 +11,11 @@ use isrlab_reports::document::Document;
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::human;
 use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{Identity, write_checks, write_map};
+use isrlab_reports::table::{Identity, RunTables, write_checks, write_map};
 use isrlab_runner::folder::{Folder, Manifest, REPORT_FILE};
-use isrlab_runner::{Control, ExitCode, Finished, Parts, Plan, PlanResults, RunError, Seeds, dask};
+use isrlab_runner::{
+    Control, ExitCode, Finished, Parts, Plan, PlanResults, Rounds, RunError, RunRecord, Seeds, dask,
+};
 use isrlab_scenarios::Scenario;
 use serde_json::json;
 use tempfile::TempDir;
@@ -57,6 +59,14 @@ pub(crate) struct Remote {
     /// Address of the Dask scheduler, such as tcp://head:8786 [default: start a local worker for each of --threads]
     #[arg(long, value_name = "ADDRESS", requires = "on")]
     pub scheduler: Option<String>,
+}
+
+impl Remote {
+    /// Returns `None` if the runs stay on this machine.
+    pub(crate) fn session<F: Finished>(&self) -> Option<dask::Session<F>> {
+        let scheduler = self.scheduler.as_deref();
+        self.on.is_some().then(|| dask::Session::new(scheduler))
+    }
 }
 
 /// The effect of running the same command again.
@@ -144,10 +154,26 @@ impl RunArgs {
     ) -> Result<Parts<'a, F>, RunError> {
         let parts = Parts::open(plan, path, control)?;
         if parts.runs_resumed > 0 {
-            let runs = human::counted(parts.runs_resumed, "finished run");
-            self.output.note(&format!("note: continuing after {runs}"));
+            self.note_resumed(parts.runs_resumed);
         }
         Ok(parts)
+    }
+
+    /// Like [`Self::open_parts`], for a command that chooses its runs in rounds.
+    pub(crate) fn open_rounds<'a>(
+        &'a self,
+        plan: &'a Plan,
+        path: &'a Path,
+        remote: &Remote,
+        control: Control<'a>,
+    ) -> Rounds<'a> {
+        let on_resume = |runs| self.note_resumed(runs);
+        Rounds::new(plan, path, control, remote.session(), on_resume)
+    }
+
+    fn note_resumed(&self, runs: usize) {
+        let runs = human::counted(runs, "finished run");
+        self.output.note(&format!("note: continuing after {runs}"));
     }
 
     /// Writes the checks, the figures and the page, finishes the folder, and prints the document.
@@ -218,6 +244,22 @@ pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<Tem
     let temporary =
         tempfile::tempdir().map_err(RunError::io("create a folder in", &std::env::temp_dir()))?;
     Ok((temporary.path().to_owned(), Some(temporary)))
+}
+
+/// The records of the finished runs, as they are read from their parts.
+type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
+
+/// Writes the finished runs to `tables` while `add_up` reads them, so that each part is read once.
+pub(crate) fn tabulate(
+    mut records: impl Iterator<Item = Result<RunRecord, RunError>>,
+    tables: Option<RunTables<'_>>,
+    add_up: impl FnOnce(Records<'_>) -> Result<PlanResults, RunError>,
+) -> Result<PlanResults, RunError> {
+    let Some(mut tables) = tables else {
+        return add_up(&mut records);
+    };
+    let results = add_up(&mut records.map(|record| tables.add(record?)))?;
+    tables.commit().map(|()| results)
 }
 
 /// `isrlab worker` reads a plan and a part, one line each, and prints the continued part.

@@ -116,7 +116,7 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         let (path, _temporary) = parts_path(folder.as_ref())?;
         let parts = options.open_parts(plan, &path, Control { stop, progress })?;
         let mut results = if args.remote.on.is_some() {
-            dask::run(&parts, args.remote.scheduler.as_deref())?;
+            dask::Session::new(args.remote.scheduler.as_deref()).run(&parts)?;
             fuzzer.results(&parts)?
         } else {
             fuzzer.run(&parts)?

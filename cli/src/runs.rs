@@ -13,14 +13,14 @@ use isrlab_reports::table::{EventFiles, Identity, RunTables, write_differences};
 use isrlab_reports::{document, story};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
-    Budget, Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, RunRecord, Sampling,
-    SeedTrial, Statistic, dask, parallel, run_unobserved,
+    Budget, Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, Sampling, SeedTrial,
+    Statistic, parallel, run_unobserved,
 };
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 
-use crate::execute::{Remote, Rerun, RunArgs, parts_path};
+use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
 use crate::interrupt;
 use crate::output::Error;
 use crate::progress::with_progress;
@@ -100,15 +100,15 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let (results, failed_run) = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;
         let parts: Parts<'_> = options.open_parts(&plan, &path, control)?;
-        match args.remote.on {
-            Some(_) => dask::run(&parts, args.remote.scheduler.as_deref())?,
+        match args.remote.session() {
+            Some(mut session) => session.run(&parts)?,
             None => parts.run(&run_unobserved)?,
         }
 
         let tables = folder
             .as_mut()
             .map(|folder| RunTables::create(folder, identity, None));
-        let mut results = tabulate(&parts, tables.transpose()?, |records| {
+        let mut results = tabulate(parts.records(), tables.transpose()?, |records| {
             PlanResults::of_sweep(&plan, records)
         })?;
         match &mut folder {
@@ -147,22 +147,6 @@ fn observe_worst_failure(results: &PlanResults, control: Control<'_>) -> Result<
     Ok(Details { runs })
 }
 
-/// The records of the finished runs, as they are read from their parts.
-type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
-
-/// Writes the finished runs to `tables` while `add_up` reads them, so that each part is read once.
-fn tabulate(
-    parts: &Parts<'_>,
-    tables: Option<RunTables<'_>>,
-    add_up: impl FnOnce(Records<'_>) -> Result<PlanResults, RunError>,
-) -> Result<PlanResults, RunError> {
-    let Some(mut tables) = tables else {
-        return add_up(&mut parts.records());
-    };
-    let results = add_up(&mut parts.records().map(|record| tables.add(record?)))?;
-    tables.commit().map(|()| results)
-}
-
 /// Does the missing runs of a replay, and writes the tables of all. The details are those of the worst seed.
 fn run_observed(
     options: &RunArgs,
@@ -196,7 +180,7 @@ fn run_observed(
     let events = events_of(plan);
     let identity = Identity::by_profile(plan);
     let tables = folder.map(|folder| RunTables::create(folder, identity, events.as_ref()));
-    let mut results = tabulate(&parts, tables.transpose()?, |records| {
+    let mut results = tabulate(parts.records(), tables.transpose()?, |records| {
         PlanResults::of_trial(plan, trial, records)
     })?;
     results.explain(budget)?;

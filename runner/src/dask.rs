@@ -1,7 +1,7 @@
 //! Runs parts on Dask. Dask has only a Python client, so `dask_client.py` runs as a child process.
 //!
 //! Dask spreads tasks over the machines of a cluster. Each task here continues one *part*, a range of runs.
-//! [`run`] sends the plan and then the parts to the client, as lines of JSON. A worker calls [`work`], and returns
+//! A [`Session`] sends the plan and then the parts to the client, as lines of JSON. A worker calls [`work`], and returns
 //! the part with more finished runs. This process saves the part, and submits it again until it is done.
 
 use std::io::{BufRead, BufReader, Write};
@@ -38,22 +38,45 @@ enum Message<F> {
     Failed(String),
 }
 
-/// Does the missing runs on Dask, until an interrupt.
-///
-/// `scheduler` is an address such as `tcp://head:8786`. Without one, it starts a worker for each thread of the plan.
-///
-/// # Errors
-/// If Dask cannot be reached, or a part keeps failing. The finished runs are saved.
-pub fn run<F: Finished>(parts: &Parts<'_, F>, scheduler: Option<&str>) -> Result<(), RunError> {
-    let mut client = Client::<F>::start(scheduler, parts.plan.threads)?;
-    // The first message is `Connected`.
-    let is_interrupted = client.receive(parts.control)?.is_none();
-    if is_interrupted {
-        // While the client connects, it does not notice that its input closes.
-        drop(client.child.kill());
-        return Ok(());
+/// The connection of one command to Dask. It starts with the first plan, and serves all later ones.
+pub struct Session<F> {
+    scheduler: Option<String>,
+    client: Option<Client<F>>,
+}
+
+impl<F: Finished> Session<F> {
+    /// `scheduler` is an address such as `tcp://head:8786`. Without one, a worker starts for each thread of the plan.
+    pub fn new(scheduler: Option<&str>) -> Self {
+        Session {
+            scheduler: scheduler.map(str::to_owned),
+            client: None,
+        }
     }
-    client.send(&parts.plan.to_json());
+
+    /// Does the missing runs on Dask, until an interrupt.
+    ///
+    /// # Errors
+    /// If Dask cannot be reached, or a part keeps failing. The finished runs are saved.
+    pub fn run(&mut self, parts: &Parts<'_, F>) -> Result<(), RunError> {
+        if let Some(client) = &mut self.client {
+            return run(client, parts);
+        }
+
+        let mut client = Client::start(self.scheduler.as_deref(), parts.plan.threads)?;
+        // The first message is `Connected`.
+        let is_interrupted = client.receive(parts.control)?.is_none();
+        if is_interrupted {
+            // While the client connects, it does not notice that its input closes.
+            drop(client.child.kill());
+            return Ok(());
+        }
+        run(self.client.insert(client), parts)
+    }
+}
+
+/// Sends the plan, and then submits its parts until they are done or an interrupt comes.
+fn run<F: Finished>(client: &mut Client<F>, parts: &Parts<'_, F>) -> Result<(), RunError> {
+    client.send(&format!("plan {}", parts.plan.to_worker_json()));
 
     let mut numbers = 0..parts.count();
     let mut submitted = 0;

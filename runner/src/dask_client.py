@@ -67,9 +67,8 @@ def run_part(part, plan, program):
 
 
 def serve(client, program):
-    """The first line of input is the plan, and each later one a part. Each part is printed when a worker has continued it."""
-    # As a task, the plan is sent once, and Dask can restore it after a worker has died.
-    plan = client.submit(bytes, sys.stdin.buffer.readline())
+    """A line of input is a plan, or a part of the latest plan. Each part is printed when a worker has continued it."""
+    plan = None
     # A worker is a suspect if its latest part failed.
     finished, suspects = queue.Queue(), set()
 
@@ -107,8 +106,12 @@ def serve(client, program):
             emit(failed=f"--on dask: {type(error).__name__}: {error}")
 
     threading.Thread(target=collect_all, daemon=True).start()
-    for part in sys.stdin.buffer:
-        submit(part)
+    for line in sys.stdin.buffer:
+        if line.startswith(b"plan "):
+            # As a task, the plan is sent once, and Dask can restore it after a worker has died.
+            plan = client.submit(bytes, line.removeprefix(b"plan "))
+        else:
+            submit(line)
 
 
 def connect(stack, scheduler, workers):

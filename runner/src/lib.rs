@@ -2,7 +2,8 @@
 //!
 //! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run`] does one run, and returns its metrics
 //! and [`Check`]s. [`Parts`] does all runs of a plan, on threads or on [`dask`], and saves them so that a repeated
-//! command continues. [`PlanResults`] adds them up, for a replay, a sweep and a search ([`fuzz`]) alike.
+//! command continues. [`Rounds`] does that for a command that chooses its runs from earlier results.
+//! [`PlanResults`] adds them up, for a replay, a sweep and a search ([`fuzz`]) alike.
 //!
 //! Results do not depend on threads, workers or interrupts. Memory does not grow with the number of seeds.
 
@@ -19,6 +20,7 @@ pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
 pub use execution::real::{Disturbance, PredictionRow, Reproduction};
 pub use execution::results::{CellResult, PlanResults, Stop};
+pub use execution::rounds::Rounds;
 pub use execution::run::{
     FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
 };

@@ -16,6 +16,7 @@ pub(crate) mod parts;
 pub(crate) mod plan;
 pub(crate) mod real;
 pub(crate) mod results;
+pub(crate) mod rounds;
 pub(crate) mod run;
 pub(crate) mod seed_trial;
 pub(crate) mod settling;

@@ -102,6 +102,8 @@ pub struct Parts<'a, F = Vec<RunRecord>> {
     pub(crate) plan: &'a Plan,
     pub(crate) control: Control<'a>,
     folder: &'a Path,
+    /// The number in the name of the first part's file. The [rounds](crate::Rounds) of a command share a folder.
+    first_file: usize,
     /// The number of runs that an earlier command has finished.
     pub runs_resumed: usize,
     /// The number of runs that this command has finished.
@@ -119,13 +121,26 @@ impl<'a, F: Finished> Parts<'a, F> {
     /// # Errors
     /// If a part cannot be read.
     pub fn open(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Result<Self, RunError> {
-        let mut parts = Self::new(plan, folder, control);
-        for number in 0..parts.count() {
-            parts.runs_resumed += parts.load(number)?.finished.count();
+        Self::new(plan, folder, control).count_resumed()
+    }
+
+    /// Reads the saved parts to count their finished runs.
+    pub(crate) fn count_resumed(mut self) -> Result<Self, RunError> {
+        for number in 0..self.count() {
+            self.runs_resumed += self.load(number)?.finished.count();
         }
         // No run is new, but the progress must show the resumed ones.
-        parts.report(0, 0);
-        Ok(parts)
+        self.report(0, 0);
+        Ok(self)
+    }
+
+    pub(crate) fn with_first_file(self, first_file: usize) -> Self {
+        Parts { first_file, ..self }
+    }
+
+    /// Returns the number of finished runs, including the resumed ones.
+    pub(crate) fn runs_finished(&self) -> usize {
+        self.runs_resumed + self.runs_done.load(Ordering::Relaxed)
     }
 
     /// Creates the parts without reading the folder.
@@ -134,6 +149,7 @@ impl<'a, F: Finished> Parts<'a, F> {
             plan,
             control,
             folder,
+            first_file: 0,
             runs_resumed: 0,
             runs_done: AtomicUsize::new(0),
             virtual_ns_done: AtomicU64::new(0),
@@ -170,7 +186,8 @@ impl<'a, F: Finished> Parts<'a, F> {
     }
 
     fn path(&self, number: usize) -> PathBuf {
-        self.folder.join(format!("{number}.json"))
+        self.folder
+            .join(format!("{}.json", self.first_file + number))
     }
 
     /// Reads a part. Returns an empty one if its file is missing, is damaged, or does not fit the plan.
@@ -316,10 +333,14 @@ impl Parts<'_> {
 
     /// Reads the finished runs in order, one part at a time. A part that cannot be read gives an error.
     pub fn records(&self) -> impl Iterator<Item = Result<RunRecord, RunError>> {
-        (0..self.count()).flat_map(|number| match self.load(number) {
+        (0..self.count()).flat_map(|number| self.records_of(number))
+    }
+
+    pub(crate) fn records_of(&self, number: usize) -> Vec<Result<RunRecord, RunError>> {
+        match self.load(number) {
             Ok(part) => part.finished.into_iter().map(Ok).collect(),
             Err(error) => vec![Err(error)],
-        })
+        }
     }
 }
 

@@ -51,6 +51,8 @@ pub struct Plan {
     pub axes: Vec<Axis>,
     /// The seeds of each cell.
     pub seeds: Seeds,
+    /// The cell and the seed of each run, in order, if the plan has [only some runs](Self::with_runs).
+    pub listed: Option<Arc<[(usize, u64)]>>,
     /// The seeds that are judged if a replay [tries further ones](Self::with_further_seeds). `seeds` then has only the
     /// seed that is shown.
     pub trial: Option<Seeds>,
@@ -91,6 +93,9 @@ struct StoredPlan {
     profiles: Vec<String>,
     vary: Vec<String>,
     seeds: Seeds,
+    /// The runs of one round. Only a worker gets them, because they follow from the other fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    listed: Option<Vec<(usize, u64)>>,
     /// Whether `seeds` are only tried until one fails.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_trial: bool,
@@ -171,12 +176,27 @@ impl Plan {
                 first: scenario.seed(),
                 count: 1,
             },
+            listed: None,
             trial: None,
             threads: 1,
             plots: Vec::new(),
             strict: false,
             gate: Gate::default(),
             scenario,
+        }
+    }
+
+    /// Returns the plan with only these runs, each a cell and a seed. So its cells can have different seeds, or none.
+    ///
+    /// A cell stands for its [source](Self::source). The order of `runs` and their duplicates do not matter.
+    #[must_use]
+    pub fn with_runs(&self, runs: impl IntoIterator<Item = (usize, u64)>) -> Plan {
+        let runs = runs
+            .into_iter()
+            .map(|(cell, seed)| (self.source(cell), seed));
+        Plan {
+            listed: Some(runs.sorted().dedup().collect()),
+            ..self.clone()
         }
     }
 
@@ -223,7 +243,10 @@ impl Plan {
 
     /// The number of cells that have runs. It saturates.
     pub fn combinations(&self) -> usize {
-        self.combinations_of(0..self.profiles.len(), &self.axes)
+        match &self.listed {
+            Some(runs) => runs.iter().map(|(cell, _)| cell).dedup().count(),
+            None => self.combinations_of(0..self.profiles.len(), &self.axes),
+        }
     }
 
     /// Counts the combinations of `axes` under the profiles with these indexes.
@@ -293,14 +316,20 @@ impl Plan {
         point * self.profiles.len() + cell % self.profiles.len()
     }
 
-    /// The number of combinations times the number of seeds. It saturates.
+    /// The number of listed runs, or else of combinations times seeds. It saturates.
     pub fn runs(&self) -> usize {
+        if let Some(runs) = &self.listed {
+            return runs.len();
+        }
         self.combinations()
             .saturating_mul(self.seeds.count as usize)
     }
 
     /// Returns the cell and the seed of a run, which must be below [`runs`](Self::runs).
     pub fn run(&self, run: usize) -> (usize, u64) {
+        if let Some(runs) = &self.listed {
+            return runs[run];
+        }
         let seeds = self.seeds.count as usize;
         (
             self.cell_of_combination(run / seeds),
@@ -308,10 +337,23 @@ impl Plan {
         )
     }
 
+    /// Returns the number of seeds that a cell is to run.
+    pub fn seed_count(&self, cell: usize) -> u64 {
+        match self.listed {
+            Some(_) => self.runs_of(cell).len() as u64,
+            None => self.seeds.count,
+        }
+    }
+
     /// Returns the runs that stand for a cell, in the order of their seeds.
     pub(crate) fn runs_of(&self, cell: usize) -> Range<usize> {
-        // Combinations are in the order of their cells, so a binary search finds the source.
         let source = self.source(cell);
+        if let Some(runs) = &self.listed {
+            let start = runs.partition_point(|&(other, _)| other < source);
+            return start..runs.partition_point(|&(other, _)| other <= source);
+        }
+
+        // Combinations are in the order of their cells, so a binary search finds the source.
         let mut candidates = 0..self.combinations();
         while candidates.len() > 1 {
             let middle = candidates.start.midpoint(candidates.end);
@@ -569,8 +611,17 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns one line of JSON. Two plans with the same line have the same runs.
+    /// Returns one line of JSON. Two commands with the same line have the same runs.
     pub fn to_json(&self) -> String {
+        self.json_with(None)
+    }
+
+    /// Like [`Self::to_json`], with the list of runs if the plan has one.
+    pub(crate) fn to_worker_json(&self) -> String {
+        self.json_with(self.listed.as_deref().map(<[_]>::to_vec))
+    }
+
+    fn json_with(&self, listed: Option<Vec<(usize, u64)>>) -> String {
         let scenario = &self.scenario;
         let stored = StoredPlan {
             version: VERSION.to_owned(),
@@ -592,6 +643,7 @@ impl Plan {
                 .map(|axis| axis.source_text().to_owned())
                 .collect(),
             seeds: self.trial.unwrap_or(self.seeds),
+            listed,
             is_trial: self.trial.is_some(),
             strict: self.strict,
             gate: self.gate.clone(),
@@ -629,6 +681,7 @@ impl Plan {
                 .map(|text| text.parse().map_err(invalid))
                 .try_collect()?,
             seeds: stored.seeds,
+            listed: stored.listed.map(Arc::from),
             strict: stored.strict,
             gate: stored.gate,
             ..Plan::replay(scenario, scenario_layer.origin())

@@ -386,7 +386,7 @@ impl PlanResults {
             })
             .collect();
 
-        if cell.runs < plan.seeds.count {
+        if cell.runs < plan.seed_count(number) {
             let evidence = format!("{} runs of this combination finished", cell.runs);
             totals.push(CheckTotal::new(self.missing_runs(evidence), &plan.policy()));
         }

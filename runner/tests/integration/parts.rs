@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use isrlab_runner::fuzz::{Campaign, Fuzzer, Shrinking};
 use isrlab_runner::{
-    Control, ExitCode, Parts, Plan, PlanProgress, PlanResults, RunError, Seeds, parallel,
+    Control, ExitCode, Parts, Plan, PlanProgress, PlanResults, Rounds, RunError, Seeds, parallel,
     run_unobserved,
 };
 use isrlab_scenarios::Scenario;
@@ -38,6 +38,38 @@ pub(crate) fn control(stop: &AtomicBool) -> Control<'_> {
         stop,
         progress: &|_| {},
     }
+}
+
+#[test]
+fn rounds_add_up_to_one_plan_and_resume() {
+    let plan = plan(&["producer.p.rate=50/s,100/s"], 1);
+    let lab = tempfile::tempdir().unwrap();
+    let (first, second) = ([(3, 1), (0, 1), (1, 1)], [(1, 3), (1, 2), (3, 2)]);
+
+    // An interrupt between two rounds leaves the second one missing.
+    let stop = AtomicBool::new(false);
+    let mut rounds = Rounds::new(&plan, lab.path(), control(&stop), None, |_| panic!());
+    assert!(rounds.run(first, 3, drop).unwrap());
+    stop.store(true, Relaxed);
+    assert!(!rounds.run(second, 0, |_| panic!()).unwrap());
+    let results = PlanResults::of(&rounds.plan(), rounds.records()).unwrap();
+    assert_eq!(results.outcome().exit_code(), ExitCode::Inconclusive);
+
+    let resumed = AtomicUsize::new(0);
+    let on_resume = |runs| resumed.store(runs, Relaxed);
+    let mut rounds = Rounds::new(&plan, lab.path(), Control::default(), None, on_resume);
+    let mut seen = Vec::new();
+    for runs in [first, second] {
+        let read = |record: isrlab_runner::RunRecord| seen.push((record.cell, record.seed));
+        assert!(rounds.run(runs, 0, read).unwrap());
+    }
+    assert_eq!(resumed.load(Relaxed), 3);
+    assert_eq!(seen, [(0, 1), (1, 1), (3, 1), (1, 2), (1, 3), (3, 2)]);
+
+    let results = PlanResults::of(&rounds.plan(), rounds.records()).unwrap();
+    let cells = results.cells.iter().map(|cell| (cell.cell, cell.runs));
+    assert_eq!(cells.collect::<Vec<_>>(), [(0, 1), (1, 3), (3, 2)]);
+    assert_eq!(results.outcome().exit_code(), ExitCode::Held);
 }
 
 #[test]

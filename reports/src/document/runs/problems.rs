@@ -226,6 +226,13 @@ pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
 
     let sentences = occasional.iter().map(|group| {
         let runs = group.totals.iter().map(|total| total.runs);
+        let name = &group.check().name;
+        // Listed cells have no common number of seeds.
+        if results.plan.listed.is_some() {
+            let cells = which_cells(results, group);
+            return format!("The fault \"{name}\" happened in only some seeds{cells}.");
+        }
+
         let (fewest, most) = runs.minmax().into_option().expect("a group has a total");
         let share = if fewest == most {
             count(fewest)
@@ -233,8 +240,7 @@ pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
             format!("{} to {}", count(fewest), count(most))
         };
         format!(
-            "The fault \"{}\" happened in {share} of {}{}.",
-            group.check().name,
+            "The fault \"{name}\" happened in {share} of {}{}.",
             counted(seeds, "seed"),
             which_cells(results, group)
         )
@@ -397,7 +403,10 @@ pub(super) fn add_evidence(
 /// The [`WhichRuns`] of a replay or a sweep: the combination, the seed, and the number of seeds with that result.
 pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> String {
     let plan = &results.plan;
-    let seeds = results.seeds_judged().count;
+    let seeds = match total.cell {
+        Some(cell) if plan.listed.is_some() => plan.seed_count(cell),
+        _ => results.seeds_judged().count,
+    };
     let is_failure = total.outcome.is_failure();
     // If no seed tested a check, the reason is not about one of them.
     let is_about_seed =

@@ -30,7 +30,7 @@ impl PlanResults {
     /// first place, or if no such duration could be confirmed.
     fn working_duration_s(&self, budget: &mut Budget<'_>) -> Option<u64> {
         let plan = &self.plan;
-        if plan.runs() > TESTED_RUNS_MAX {
+        if plan.runs() > TESTED_RUNS_MAX || !self.is_complete() {
             return None;
         }
 
@@ -46,12 +46,15 @@ impl PlanResults {
         // Repeat all runs, because `--duration` applies to all of them. A run that was long enough can now reach a
         // fault that is scheduled later, and be cut short.
         let mut runs = Vec::new();
-        for number in 0..plan.cells() {
+        for number in self.cells.iter().map(|cell| cell.cell) {
             let cell = plan.prepare(number).ok()?;
             let scenario = cell.scenario.with_overrides(&option).ok()?;
             let longer = plan.cell_with(number, scenario).ok()?;
-            let seeds = plan.trial.unwrap_or(plan.seeds).iter();
-            runs.extend(seeds.map(|seed| (longer.clone(), seed)));
+            let seeds = match plan.trial {
+                Some(seeds) => seeds.iter().collect_vec(),
+                None => plan.runs_of(number).map(|run| plan.run(run).1).collect(),
+            };
+            runs.extend(seeds.into_iter().map(|seed| (longer.clone(), seed)));
         }
 
         // Start with the first run that was cut short. If the duration is still too short, that run usually shows it.
