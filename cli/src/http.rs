@@ -4,7 +4,7 @@
 //! It refuses requests for other hosts, which a web site could send by DNS rebinding.
 
 use std::io;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use hyper::Method;
 pub(crate) use hyper::StatusCode;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::http::uri::Authority;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -24,8 +25,9 @@ use tokio::time::{sleep, timeout};
 
 /// Limits the open connections, each of which can occupy a thread. Further ones are closed immediately.
 const CONNECTIONS_MAX: usize = 64;
-/// Limits the memory for the headers of one request.
-const HEADER_BYTES_MAX: usize = 16 * 1024;
+/// Limits the memory for the headers of one request. A browser sends the cookies of all local servers, whatever their
+/// port, and keeps up to 180 cookies of 4 kB for a host.
+const HEADER_BYTES_MAX: usize = 1024 * 1024;
 /// Time limit for receiving the headers, and again for the body.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for sending the response.
@@ -59,6 +61,25 @@ pub(crate) fn response(
         .expect("a valid content type")
 }
 
+/// A port on the loopback addresses. Browsers try both IPv4 and IPv6 for `localhost`.
+pub(crate) struct Loopback {
+    /// The IPv4 address, with the port.
+    pub address: SocketAddr,
+    listeners: Vec<TcpListener>,
+}
+
+impl Loopback {
+    /// Listens on `port`, or on a free one if it is 0.
+    pub(crate) fn bind(port: u16) -> io::Result<Self> {
+        let ipv4 = TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+        let address = ipv4.local_addr()?;
+        let mut listeners = vec![ipv4];
+        // Many containers have no IPv6.
+        listeners.extend(TcpListener::bind((Ipv6Addr::LOCALHOST, address.port())));
+        Ok(Loopback { address, listeners })
+    }
+}
+
 /// Serves one request per connection until the process ends. `handler` may block.
 ///
 /// A request whose body exceeds `body_bytes_max` gets status 413 and does not reach `handler`.
@@ -67,7 +88,7 @@ pub(crate) fn response(
 ///
 /// Fails if the event loop cannot be started.
 pub(crate) fn serve(
-    listener: TcpListener,
+    loopback: Loopback,
     body_bytes_max: usize,
     handler: impl Fn(HttpRequest) -> HttpResponse + Send + Sync + 'static,
 ) -> io::Result<()> {
@@ -82,25 +103,37 @@ pub(crate) fn serve(
     // A client that disconnects must count as a connection until its handler has returned.
     server.half_close(true);
 
-    listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(CONNECTIONS_MAX)
         .build()?;
 
     runtime.block_on(async {
-        let listener = tokio::net::TcpListener::from_std(listener)?;
-        loop {
-            let Ok((stream, _)) = listener.accept().await else {
-                // The process may be out of file descriptors.
-                sleep(ACCEPT_BACKOFF).await;
-                continue;
-            };
+        let (accepted, mut streams) = mpsc::channel(1);
+        for listener in loopback.listeners {
+            listener.set_nonblocking(true)?;
+            let listener = tokio::net::TcpListener::from_std(listener)?;
+            tokio::spawn(accept(listener, accepted.clone()));
+        }
+
+        while let Some(stream) = streams.recv().await {
             if let Ok(permit) = connections.clone().try_acquire_owned() {
                 spawn_connection(&server, stream, permit, body_bytes_max, handler.clone());
             }
         }
+        Ok(())
     })
+}
+
+/// Passes on each new connection.
+async fn accept(listener: tokio::net::TcpListener, accepted: mpsc::Sender<TcpStream>) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, _)) => drop(accepted.send(stream).await),
+            // The process may be out of file descriptors.
+            Err(_) => sleep(ACCEPT_BACKOFF).await,
+        }
+    }
 }
 
 /// Serves one connection in the background, and holds its `permit` until it ends.
@@ -189,6 +222,8 @@ async fn respond(
 
 /// Whether a `Host` header names this machine. A tunnel may change the port.
 fn is_local(host: &str) -> bool {
-    let name = host.split_once(':').map_or(host, |(name, _)| name);
-    ["127.0.0.1", "localhost"].contains(&name)
+    host.parse::<Authority>().is_ok_and(|authority| {
+        let name = authority.host().to_ascii_lowercase();
+        ["127.0.0.1", "[::1]", "localhost", "localhost."].contains(&name.as_str())
+    })
 }

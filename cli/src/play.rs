@@ -4,7 +4,6 @@
 //! more detail. An exported site does both in the browser, with a WebAssembly build of the simulator.
 
 use std::hash::{BuildHasher, RandomState};
-use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,7 +16,7 @@ use isrlab_runner::{Control, ExitCode, PlanProgress, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::args::Overwrite;
-use crate::http::{self, HttpRequest, StatusCode};
+use crate::http::{self, HttpRequest, Loopback, StatusCode};
 use crate::output::{self, Error};
 use crate::paths::check_file;
 use crate::scenario::{ScenarioArgs, apply, print_notes};
@@ -88,8 +87,8 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
             "cannot listen on port {port}: {error}; choose another one with --port"
         ))
     };
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(cannot_listen)?;
-    let address = listener.local_addr().map_err(cannot_listen)?;
+    let listener = Loopback::bind(port).map_err(cannot_listen)?;
+    let address = listener.address;
 
     // The standard library takes the keys of its hashers from the operating system's randomness.
     let random = || RandomState::new().hash_one(0);

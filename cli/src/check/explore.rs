@@ -4,7 +4,7 @@
 //! the method and the path of a request. The proxy also puts the results of our own search on the page.
 
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{ExplorerModel, Limits, Report, Verdict};
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use stateright::Model;
 
 use super::args::ExploreArgs;
-use crate::http::{self, HttpRequest, HttpResponse, StatusCode};
+use crate::http::{self, HttpRequest, HttpResponse, Loopback, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,7 +38,8 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     request.check.stops_at_counterexample = true;
     request.check.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
 
-    let (address, listener) = listen(args.options.port)?;
+    let listener = listen(args.options.port)?;
+    let address = listener.address;
 
     crate::output::note("Searching for a counterexample...");
     let results = request.run(&mut |_| ()).map_err(RunError::refused)?;
@@ -53,7 +54,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let opening = describe_opening(&page, &results, cell);
 
     // stateright binds its port itself, so only find a free one.
-    let (server, _) = listen(ANY_PORT)?;
+    let server = listen(ANY_PORT)?.address;
     let proxy = move |request| {
         forward(&request, server, &page).unwrap_or_else(|error| {
             http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string())
@@ -71,15 +72,12 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
 }
 
 /// Listens on a port of the loopback address. Port 0 picks a free one.
-fn listen(port: u16) -> Result<(SocketAddr, TcpListener), RunError> {
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    TcpListener::bind(address)
-        .and_then(|listener| Ok((listener.local_addr()?, listener)))
-        .map_err(|error| {
-            RunError::refused(format!(
-                "cannot listen on {address}: {error}; give a free port with --port, 1 to 65535"
-            ))
-        })
+fn listen(port: u16) -> Result<Loopback, RunError> {
+    Loopback::bind(port).map_err(|error| {
+        RunError::refused(format!(
+            "cannot listen on 127.0.0.1:{port}: {error}; give a free port with --port, 1 to 65535"
+        ))
+    })
 }
 
 /// Returns the report that the page shows for `cell`. This may take another search.

@@ -64,7 +64,36 @@ fn the_server_requires_its_own_host_and_the_secret_path() {
     let server = Server::start(&lab);
     assert_eq!(server.get(&server.path, &server.host), Some(200));
     assert_eq!(server.get("/", &server.host), Some(404));
-    assert_eq!(server.get(&server.path, "example.org"), Some(403));
+    for host in ["[::1]", "[::1]:80", "LOCALHOST", "LocalHost:80"] {
+        assert_eq!(server.get(&server.path, host), Some(200), "{host}");
+        assert_eq!(server.get("/", host), Some(404), "{host}");
+    }
+    for host in [
+        "example.org",
+        "localhost.example.org",
+        "[::1].example.org",
+        "[::2]",
+    ] {
+        assert_eq!(server.get(&server.path, host), Some(403), "{host}");
+    }
+}
+
+#[test]
+fn the_server_accepts_all_cookies_that_a_browser_keeps() {
+    let server = Server::start(&Lab::new());
+    let Server { host, path, .. } = &server;
+    let cookies = format!("name={}; ", "x".repeat(4_092)).repeat(180);
+    let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nCookie: {cookies}\r\n\r\n");
+    assert_eq!(server.status(&request), Some(200));
+}
+
+#[test]
+fn the_server_listens_on_ipv6_if_the_machine_has_it() {
+    let mut server = Server::start(&Lab::new());
+    if std::net::TcpListener::bind("[::1]:0").is_ok() {
+        server.host = server.host.replace("127.0.0.1", "[::1]");
+    }
+    assert_eq!(server.get(&server.path, &server.host), Some(200));
 }
 
 #[test]
@@ -78,7 +107,7 @@ fn the_server_survives_oversized_and_unfinished_requests() {
     };
     let too_long = "x".repeat(8 * 1024 * 1024 + 1);
     assert_eq!(post(too_long.len(), &too_long), Some(413));
-    assert_eq!(server.get("/", &too_long[..20_000]), Some(431));
+    assert_eq!(server.get("/", &too_long[..2_000_000]), Some(431));
 
     // Each of these requests waits for the server's read timeout, so they wait together.
     std::thread::scope(|scope| {
@@ -92,7 +121,7 @@ fn the_server_survives_oversized_and_unfinished_requests() {
 fn the_server_does_not_reset_a_connection_with_unread_input() {
     let server = Server::start(&Lab::new());
     let mut stream = TcpStream::connect(&server.host).unwrap();
-    let request = format!("GET / HTTP/1.1\r\nHost: {}", "x".repeat(40_000));
+    let request = format!("GET / HTTP/1.1\r\nHost: {}", "x".repeat(2_000_000));
     stream.write_all(request.as_bytes()).unwrap();
 
     let mut response = String::new();
