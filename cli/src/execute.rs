@@ -272,10 +272,7 @@ pub(crate) fn worker() -> Result<ExitCode, RunError> {
     let part = read_line();
 
     // Standard input closes if the Dask worker that started this process dies.
-    std::thread::spawn(|| {
-        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-        std::process::exit(ExitCode::Inconclusive as i32)
-    });
+    interrupt::exit_with_input();
 
     Ok(output::result(
         &(dask::work(&plan, &part)? + "\n"),

@@ -1,4 +1,4 @@
-//! Ctrl-C: the first asks the run to stop, the second ends the process.
+//! Ctrl-C: the first asks the run to stop, the second ends the process. The end of the parent process can end it too.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -33,4 +33,12 @@ pub(crate) fn control() -> Control<'static> {
 /// Whether a signal has arrived. The first call starts to catch them.
 pub(crate) fn is_caught() -> bool {
     STOP.load(Ordering::Relaxed)
+}
+
+/// Ends the process when standard input closes. If that is a pipe from the parent, this process cannot outlive it.
+pub(crate) fn exit_with_input() {
+    std::thread::spawn(|| {
+        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        std::process::exit(isrlab_runner::ExitCode::Inconclusive as i32)
+    });
 }

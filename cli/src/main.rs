@@ -40,6 +40,12 @@ fn main() -> std::process::ExitCode {
         options = inner;
     }
 
+    // The Python package sets this variable. A local worker inherits it, but must first read its input.
+    let is_worker = matches!(cli.command, Command::Worker);
+    if std::env::var_os("ISRLAB_EXIT_WITH_INPUT").is_some() && !is_worker {
+        interrupt::exit_with_input();
+    }
+
     let is_shrink = matches!(cli.command, Command::Shrink(_));
     let result = match paths::check_arguments(options, is_shrink) {
         Ok(()) => run(cli.command),

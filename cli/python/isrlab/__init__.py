@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import contextlib
 import html
+import importlib.metadata
 import json
 import os
 import re
@@ -63,6 +64,15 @@ _FILE_OPTIONS = {"rule": ".toml", "invariants": ".toml", "properties": ".propert
 _SCENARIO_FILE = "scenario.toml"
 """The name of the temporary file for a scenario that is a text or a dictionary."""
 
+_NAME_COLUMN = re.compile(
+    r"(.*\.)?(scenario|profile|baseline|name|topic|producer|actor|formula|fault"
+    r"|mirror|share-group|source|target|rack|file)"
+)
+"""Matches the columns and varied keys whose values the user has named. They may look like numbers."""
+
+_FORMULA_GUARD = r"^'(?='*\s*[-+=@])"
+"""Matches the apostrophe that keeps a spreadsheet from evaluating a text."""
+
 _kept_results: set[Result] = set()
 """The results whose files must stay, because a caller has their paths."""
 
@@ -79,6 +89,9 @@ class Failure(Exception):
         self.exit_code = exit_code
         self.error = error
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (str(self), self.exit_code, self.error), self.__dict__
+
 
 class Result:
     """The result of a command. It prints like the command, and a notebook also shows its figures.
@@ -87,6 +100,7 @@ class Result:
 
     Pass `out="FOLDER"` to keep its files. Otherwise they are deleted together with this object.
     If you have used `folder` or `figures`, they stay until Python exits.
+    A pickled result contains these temporary files, so a process of a pool can return it.
     """
 
     def __init__(self, data: dict[str, Any], folder: Path, notes: list[str]):
@@ -95,6 +109,36 @@ class Result:
         self.notes = notes
         """The notes of the command, such as the profile that a release selects."""
         self._folder = folder
+        self._temporary: Path | None = None
+
+    def _own(self, temporary: Path) -> None:
+        """Deletes this folder together with the result."""
+        self._temporary = temporary
+        weakref.finalize(self, _remove_folder, temporary, os.getpid())
+
+    def __getstate__(self) -> dict[str, Any]:
+        root = self._temporary
+        files = [file for file in root.rglob("*") if file.is_file()] if root else []
+        contents = {file.relative_to(root): file.read_bytes() for file in files}
+        return {**self.__dict__, "_folder": self._folder.absolute(), "_contents": contents}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        contents = state.pop("_contents")
+        self.__dict__.update(state)
+        if self._temporary is None:
+            return
+
+        old, new = self._temporary, Path(tempfile.mkdtemp(prefix="isrlab-"))
+        self._own(new)
+        for name, content in contents.items():
+            (new / name).parent.mkdir(parents=True, exist_ok=True)
+            (new / name).write_bytes(content)
+
+        # The document names files too, such as the examples of a search.
+        old_json, new_json = (json.dumps(str(path)).strip('"') for path in (old, new))
+        self.data = json.loads(json.dumps(self.data).replace(old_json, new_json))
+        if self._folder.is_relative_to(old):
+            self._folder = new / self._folder.relative_to(old)
 
     @property
     def folder(self) -> Path:
@@ -135,13 +179,30 @@ class Result:
         return sorted(file.stem for file in self._folder.glob("*.csv"))
 
     def table(self, name: str) -> Any:
-        """Reads a table as a pandas data frame. Its file is `folder / f"{name}.csv"`."""
+        """Reads a table as a pandas data frame. Its file is `folder / f"{name}.csv"`.
+
+        Names are texts, even `007` or `NA`. Only an empty cell is a missing value.
+        """
         import pandas
 
         file = self._folder / f"{name}.csv"
         if not file.exists():
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
-        return pandas.read_csv(file, low_memory=False)
+        names = filter(_NAME_COLUMN.fullmatch, pandas.read_csv(file, nrows=0))
+        frame = pandas.read_csv(
+            file,
+            dtype=dict.fromkeys(names, str),
+            keep_default_na=False,
+            na_values=[""],
+            low_memory=False,
+        )
+        for column in frame.select_dtypes(exclude=["number", "bool"]):
+            # A long table repeats a few texts, so each is examined only once.
+            texts = [text for text in frame[column].unique() if isinstance(text, str)]
+            guarded = {text: text[1:] for text in texts if re.match(_FORMULA_GUARD, text)}
+            if guarded:
+                frame[column] = frame[column].replace(guarded)
+        return frame
 
     @property
     def figures(self) -> list[Path]:
@@ -225,13 +286,33 @@ def show(name: str) -> str:
 
 def _program() -> str:
     """Finds the executable: in ISRLAB, then in this package, then on the PATH."""
-    bundled = shutil.which("isrlab", path=sysconfig.get_path("scripts"))
-    program = os.environ.get("ISRLAB") or bundled or shutil.which("isrlab")
+    program = os.environ.get("ISRLAB") or _bundled_program() or shutil.which("isrlab")
     if program is None:
         raise FileNotFoundError(
             "cannot find the isrlab executable; reinstall this package, or set ISRLAB to its path"
         )
     return program
+
+
+def _bundled_program() -> str | None:
+    """Finds the executable that was installed with this module."""
+    # The installer has recorded where it put each file, also for `--user` and `--prefix`.
+    site = Path(__file__).parents[1]
+    recorded = [
+        Path(file.locate()).parent
+        for package in importlib.metadata.distributions(name="isrlab", path=[str(site)])
+        for file in package.files or ()
+        if file.name in ("isrlab", "isrlab.exe")
+    ]
+    # `--target` moves the program afterwards, and an editable installation has its record elsewhere.
+    folders = [site / "bin", *recorded, Path(sysconfig.get_path("scripts"))]
+    return shutil.which("isrlab", path=os.pathsep.join(map(os.path.normpath, folders)))
+
+
+def _remove_folder(folder: Path, owner_pid: int) -> None:
+    # A forked process has a copy of each result, and must leave its files to the parent.
+    if os.getpid() == owner_pid:
+        shutil.rmtree(folder, ignore_errors=True)
 
 
 def _plain(value: Any) -> Any:
@@ -282,7 +363,10 @@ def _as_files(sources: Any, first: Path) -> list[str]:
 
 def _command(subcommand: str, source: Any, options: Mapping[str, Any], inputs: Path) -> list[str]:
     """Builds a command line, and writes the files that it reads to the folder `inputs`."""
-    command = [_program(), subcommand, *_as_files(_plain(source), inputs / _SCENARIO_FILE)]
+    command = [_program(), subcommand]
+    # An argument that starts with a hyphen would be read as an option.
+    for path in _as_files(_plain(source), inputs / _SCENARIO_FILE):
+        command.append(os.path.join(os.curdir, path) if path.startswith("-") else path)
     for name, value in _plain(options).items():
         option = "--" + name.rstrip("_").replace("_", "-")
         if name in _FILE_OPTIONS:
@@ -293,16 +377,19 @@ def _command(subcommand: str, source: Any, options: Mapping[str, Any], inputs: P
             if item is True:
                 command.append(option)
             elif item is not False:
-                command += [option, str(item)]
+                text = str(item)
+                command += [f"{option}={text}"] if text.startswith("-") else [option, text]
     return command
 
 
 def _call(command: list[str], inputs: Path) -> subprocess.CompletedProcess[str]:
     environment = {"ISRLAB_PYTHON": sys.executable, "ISRLAB_FREQUENT_PROGRESS": "1", **os.environ}
     environment["ISRLAB_TEMPORARY_SCENARIO"] = str(inputs / _SCENARIO_FILE)
+    # The system closes the command's input when Python ends, even by SIGKILL.
+    environment["ISRLAB_EXIT_WITH_INPUT"] = "1"
     with tempfile.TemporaryFile("w+", encoding="utf-8") as stdout:
         streams: dict[str, Any] = {
-            "stdin": subprocess.DEVNULL,
+            "stdin": subprocess.PIPE,
             "stdout": stdout,
             "stderr": subprocess.PIPE,
         }
@@ -314,7 +401,8 @@ def _call(command: list[str], inputs: Path) -> subprocess.CompletedProcess[str]:
             except BaseException:
                 # The command gets one signal, and time to cancel its tasks on a cluster.
                 process.terminate()
-                process.communicate()
+                if process.stderr:
+                    process.stderr.read()
                 raise
         stdout.seek(0)
         return subprocess.CompletedProcess(command, process.returncode, stdout.read(), stderr)
@@ -332,6 +420,9 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
                 bar.bar_format, bar.desc = "{desc}", line.strip()
                 bar.update(0)
             else:
+                # The command may now wait for a worker, so the user cannot wait for the result.
+                if re.match("note: .*Dask", line):
+                    bar.write(line, file=sys.stderr, end="")
                 yield line
 
 
@@ -359,5 +450,6 @@ def _run(subcommand: str, source: Any, out: _Path | None = None, **options: Any)
         if "error" in data:
             raise _failure(process, data["error"])
         result = Result(data, folder, re.findall(r"(?m)^note: (.*)", process.stderr))
-        weakref.finalize(result, cleanup.pop_all().close)
+        result._own(temporary)
+        cleanup.pop_all()
         return result

@@ -2,8 +2,14 @@
 
 import contextlib
 import io
+import multiprocessing
 import os
+import pickle
+import shutil
+import signal
 import subprocess
+import sys
+import sysconfig
 import tempfile
 import unittest
 from datetime import timedelta
@@ -11,6 +17,8 @@ from pathlib import Path
 
 import isrlab
 import numpy as np
+import psutil
+from clusters import wait_for
 
 CLUSTER = {
     "title": "A small cluster",
@@ -22,6 +30,21 @@ CLUSTER = {
     "fault": [{"name": "killed", "kind": "crash", "broker": 1, "at": "20s"}],
 }
 SLACK = {"name": "slack", "base": "pre-4485", "caught.up.now": "lag <= 2"}
+MIRRORED = {
+    "title": "A mirror",
+    "duration": "5s",
+    "brokers": 3,
+    "topic": [{"name": "orders", "replicas": [1]}, {"name": "copy", "replicas": [1]}],
+    "producer": [{"name": "app", "topic": "orders", "rate": "5/s"}],
+    "mirror": [{"name": "m", "source": "orders", "target": "copy"}],
+}
+
+
+def has_ended(process):
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
 
 
 class Package(unittest.TestCase):
@@ -115,6 +138,64 @@ class Package(unittest.TestCase):
         self.assertIn("<svg", isrlab.replay(CLUSTER).figures[0].read_text("utf-8"))
         self.assertTrue((isrlab.replay(CLUSTER).folder / "report.html").exists())
         self.assertFalse(isrlab.replay(CLUSTER)._folder.exists())
+
+    def test_a_pool_returns_results_and_failures(self):
+        with multiprocessing.get_context("spawn").Pool(1) as pool:
+            result = pool.apply_async(isrlab.replay, [CLUSTER]).get(timeout=120)
+            with self.assertRaisesRegex(isrlab.Failure, "durration") as caught:
+                pool.map_async(isrlab.replay, ['durration = "3s"']).get(timeout=120)
+        self.assertEqual(result.table("producers")["producer"].tolist(), ["app"])
+        self.assertEqual(Path(result.data["folder"]), result._folder)
+        error = caught.exception
+        self.assertEqual((error.exit_code, error.error["key"]), (2, "durration"))
+
+    def test_a_pickled_result_leaves_the_users_folder_alone(self):
+        with tempfile.TemporaryDirectory() as folder:
+            copy = pickle.loads(pickle.dumps(isrlab.replay(CLUSTER, out=folder)))
+            self.assertEqual(copy._folder, Path(folder))
+            del copy
+            self.assertTrue(Path(folder, "summary.csv").exists())
+
+    def test_the_command_ends_with_python(self):
+        script = "import isrlab; isrlab.sweep('flapping-map', duration='100h', threads=1)"
+        for name in {"SIGTERM", "SIGHUP", "SIGKILL"} & set(dir(signal)):
+            with tempfile.TemporaryDirectory() as folder:
+                environment = {**os.environ, "TMPDIR": folder}
+                with psutil.Popen([sys.executable, "-c", script], env=environment) as python:
+                    wait_for(lambda root=Path(folder): list(root.glob("*/out/parts")), "the sweep")
+                    (command,) = (
+                        child for child in python.children() if "sweep" in child.cmdline()
+                    )
+                    python.send_signal(getattr(signal, name))
+                try:
+                    wait_for(lambda ended=command: has_ended(ended), "the end of the sweep", 30)
+                except TimeoutError:
+                    command.kill()
+                    raise
+
+    def test_values_and_files_can_start_with_a_hyphen(self):
+        with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as cleanup:
+            cleanup.callback(os.chdir, Path.cwd())
+            os.chdir(folder)
+            Path("-mine.toml").write_text(isrlab.tomli_w.dumps(MIRRORED), "utf-8")
+            result = isrlab.replay("-mine.toml", rule="-1 + end_offset - lro", out="-out")
+            self.assertIn("custom", set(result.table("formulas")["formula"]))
+            self.assertIn("--rule='-1 + end_offset - lro'", result.data["command"])
+
+    def test_the_program_is_found_where_the_installer_put_it(self):
+        """The layout is that of `pip install --user`."""
+        with tempfile.TemporaryDirectory() as folder:
+            site = Path(folder, "lib/python3/site-packages")
+            shutil.copytree(Path(isrlab.__file__).parent, site / "isrlab")
+            program = Path(folder, "bin", "isrlab" + sysconfig.get_config_var("EXE"))
+            program.parent.mkdir()
+            program.touch(0o755)
+            (site / "isrlab-1.dist-info").mkdir()
+            (site / "isrlab-1.dist-info/RECORD").write_text(f"../../../bin/{program.name},,\n")
+            environment = {**os.environ, "PYTHONPATH": str(site), "ISRLAB": ""}
+            script = [sys.executable, "-c", "import isrlab; print(isrlab._program())"]
+            found = subprocess.check_output(script, env=environment, text=True)
+            self.assertTrue(program.samefile(found.strip()))
 
     def test_a_trace_is_a_frame(self):
         events = isrlab.trace(CLUSTER, kind="sent", from_="1s", to=timedelta(seconds=2))

@@ -55,3 +55,56 @@ class Tables(unittest.TestCase):
         longest = timeline.groupby("profile")["lag_ms"].max()
         self.assertGreater(longest["pre-4485"], 10_000)
         self.assertLess(longest["post-4485"], 10_000)
+
+
+class Names(unittest.TestCase):
+    def scenario(self, name):
+        return {
+            "title": "Names",
+            "duration": "5s",
+            "brokers": 3,
+            "topic": [{"name": name, "replication.factor": 3}, {"name": "copy", "replicas": [1]}],
+            "producer": [{"name": name, "topic": name, "rate": "5/s"}],
+            "mirror": [{"name": name, "source": name, "target": "copy"}],
+            "fault": [{"name": name, "kind": "shutdown", "broker": 1, "at": "1s"}],
+        }
+
+    def assert_names_are_text(self, result, names):
+        """Looks for the names in every column of every table, and returns the columns with any."""
+        columns = set()
+        for table in result.tables:
+            frame = result.table(table)
+            cells = pd.read_csv(result.folder / f"{table}.csv", dtype=str, na_filter=False)
+            for column in cells:
+                written = cells[column].str.removeprefix("'")
+                is_name = written.isin(names)
+                if is_name.any():
+                    columns.add(column)
+                    self.assertEqual(list(frame[column][is_name]), list(written[is_name]), column)
+        return columns
+
+    def test_names_stay_text_in_every_table(self):
+        for name in ["007", "NA", "1e3", "True", "None", "987654", "-clicks"]:
+            with self.subTest(name):
+                result = isrlab.replay(
+                    self.scenario(name), rule={"name": name, "lag": "end_offset - lro"}
+                )
+                columns = self.assert_names_are_text(result, [name])
+                self.assertLessEqual({"topic", "producer", "fault", "actor", "formula"}, columns)
+
+    def test_varied_names_stay_text_and_other_values_keep_their_types(self):
+        for names in [["007", "1e3"], ["true", "false"]]:
+            scenario = {
+                "title": "Names",
+                "duration": "1s",
+                "brokers": 3,
+                "topic": [{"name": name, "replicas": [1]} for name in names],
+                "producer": [{"name": "app", "topic": names[0], "rate": "5/s"}],
+            }
+            vary = {"producer.app.topic": names, "unclean.leader.election.enable": [True, False]}
+            runs = isrlab.sweep(scenario, vary=vary, seeds=1).table("summary")
+            self.assertEqual(set(runs["producer.app.topic"]), set(names))
+            self.assertEqual(runs["unclean.leader.election.enable"].dtype, bool)
+            self.assertEqual(runs["records_acked"].dtype, int)
+            self.assertEqual(runs["isr_shrink_first_ms"].dtype, float)
+            self.assertTrue(runs["isr_shrink_first_ms"].isna().all())

@@ -4,7 +4,6 @@ use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{ModelCell, ModelCheckResults};
 use isrlab_models::{Definitions, ModelOptions};
 use isrlab_protocol::Profile;
-use isrlab_runner::quoted;
 use isrlab_scenarios::RULE_TRIAL;
 use itertools::Itertools;
 
@@ -137,13 +136,6 @@ fn profile_names(options: &ModelOptions) -> Vec<&str> {
 }
 
 /// Formats an option for a shell, once for each value and with a leading space.
-fn option_text(name: &str, values: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    let mut text = String::new();
-    for value in values {
-        let value = value.as_ref();
-        // Without the `=`, clap would read the value as another option.
-        let separator = if value.starts_with('-') { '=' } else { ' ' };
-        text += &format!(" --{name}{separator}{}", quoted(value));
-    }
-    text
+fn option_text(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
+    isrlab_runner::options(&format!("--{name}"), values)
 }

@@ -190,13 +190,31 @@ fn parse_values(key: &str, list: &str) -> Result<Vec<AxisValue>, String> {
     Ok(values)
 }
 
+/// The last parts of the keys whose values are names, even if they look like `007` or `5s`.
+const NAME_KEYS: [&str; 9] = [
+    "name",
+    "topic",
+    "producer",
+    "mirror",
+    "share-group",
+    "source",
+    "target",
+    "rack",
+    "file",
+];
+
 /// Returns the value of one list element, or all values if it is a range. Each comes as text for
 /// `--set` and in parsed form.
 fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
+    let is_name = key
+        .rsplit('.')
+        .next()
+        .is_some_and(|last| NAME_KEYS.contains(&last));
     // Two dots within a TOML table, array or string make no range.
     let is_enclosed = element.starts_with(['{', '[', '"', '\'']);
     let (first, rest) = match element.split_once("..") {
         Some(parts) if !is_enclosed => parts,
+        _ if is_name => return Ok(vec![(element.to_owned(), Quantity::Text)]),
         _ => return Ok(vec![(element.to_owned(), Quantity::of(key, element))]),
     };
 

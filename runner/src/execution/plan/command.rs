@@ -210,8 +210,15 @@ fn is_pipe(path: &str) -> bool {
 
 /// Returns ` NAME VALUE` for each value, quoted for a POSIX shell.
 pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
-    let values = values.into_iter().map(|value| quoted(&value.to_string()));
-    values.map(|value| format!(" {name} {value}")).collect()
+    let option = |value: String| {
+        // Without the `=`, clap would read the value as another option.
+        let separator = if value.starts_with('-') { '=' } else { ' ' };
+        format!(" {name}{separator}{}", quoted(&value))
+    };
+    values
+        .into_iter()
+        .map(|value| option(value.to_string()))
+        .collect()
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.
