@@ -3,7 +3,9 @@
 //! A *check* is one result that can affect the exit code, such as a property or an expectation.
 //! An *annotation* is a line of output like `::error title=…::message`, which GitHub Actions shows beside the job.
 
+use std::collections::HashMap;
 use std::path::Path;
+use std::time::Duration;
 
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::{CheckKind, CheckTotal, Fact, Observed, Outcome, RunError};
@@ -17,7 +19,7 @@ use crate::group::grouped;
 use crate::human::{counted, joined};
 use crate::wording::{clause, evidence};
 
-/// GitHub shows no more than ten errors of a step.
+/// GitHub shows no more than ten errors and ten warnings of a step.
 const SHOWN_MAX: usize = 10;
 
 /// Returns a total as the JSON output has it: its `check` is the observation, with the status in place of the result.
@@ -37,7 +39,9 @@ pub fn check_json(total: &CheckTotal) -> Value {
 }
 
 /// Writes a JUnit report with a suite for each profile, and a test case for each check except harms without a
-/// warning and the counters of a search. Each suite has the command's `verdict` as a property. The report has no times or dates.
+/// warning and the counters of a search. Each suite has the command's `verdict` as a property.
+///
+/// Some reporters need a time, so all times are 0. The report does not depend on the clock.
 ///
 /// # Errors
 /// If the file cannot be written.
@@ -48,6 +52,7 @@ pub fn write_junit(
     checks: &[CheckTotal],
 ) -> Result<(), RunError> {
     let mut report = Report::new(format!("isrlab {name}"));
+    report.set_time(Duration::ZERO);
 
     let checks = checks
         .iter()
@@ -62,16 +67,39 @@ pub fn write_junit(
         };
         let mut suite = TestSuite::new(profile);
         suite.add_property(("verdict", verdict));
-        suite.add_test_cases(
-            checks
-                .iter()
-                .map(|total| test_case(&format!("{name}.{profile}"), total)),
-        );
+        suite.set_time(Duration::ZERO);
+
+        // Jenkins splits a class name at its last dot, which must not be the one in `kafka-4.4`.
+        let class = format!("{name}.{profile}.checks");
+        let mut names = UniqueNames::default();
+        for total in checks {
+            suite.add_test_case(test_case(&class, names.add(title(total)), total));
+        }
         report.add_test_suite(suite);
     }
 
     let text = report.to_string().expect("writing to a String cannot fail");
     AtomicFile::write(path, format!("{}\n", escape(text.trim_end())).as_bytes())
+}
+
+/// Numbers repeated names, because GitLab ignores all but the first test case of a name.
+#[derive(Default)]
+struct UniqueNames {
+    counts: HashMap<String, usize>,
+}
+
+impl UniqueNames {
+    /// Returns `name`, and later `name (2)`, `name (3)` and so on.
+    fn add(&mut self, mut name: String) -> String {
+        loop {
+            let count = self.counts.entry(name.clone()).or_default();
+            *count += 1;
+            if *count == 1 {
+                return name;
+            }
+            name += &format!(" ({count})");
+        }
+    }
 }
 
 /// Names a check with its cause and its varied settings, such as `NAME:CAUSE [SETTINGS]`.
@@ -114,8 +142,8 @@ fn message(total: &CheckTotal) -> String {
     message
 }
 
-/// Converts a check to a JUnit test case with the class name `class`.
-fn test_case(class: &str, total: &CheckTotal) -> TestCase {
+/// Converts a check to a JUnit test case.
+fn test_case(class: &str, name: String, total: &CheckTotal) -> TestCase {
     let mut status = match total.outcome {
         Outcome::Passed | Outcome::Tolerated => TestCaseStatus::success(),
         Outcome::NotApplicable | Outcome::Skipped => TestCaseStatus::skipped(),
@@ -137,8 +165,8 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
         status.set_description(description);
     }
 
-    let mut test = TestCase::new(title(total), status);
-    test.set_classname(class);
+    let mut test = TestCase::new(name, status);
+    test.set_classname(class).set_time(Duration::ZERO);
     if total.check.excuse.is_some() || total.check.result == Observed::Noted {
         test.set_system_out(message(total));
     } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
@@ -152,7 +180,7 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
 }
 
 /// Formats annotations, one per line: an error for each check that fails the command, and a warning for each
-/// skipped one. Each level lists its ten worst checks, and counts the others.
+/// skipped one. Above ten checks, a level lists the nine worst and counts the others.
 pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
     let mut out = String::new();
     for level in ["error", "warning"] {
@@ -160,7 +188,10 @@ pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
             .iter()
             .filter(|total| annotation_level(total.outcome) == Some(level))
             .sorted_by_key(|total| std::cmp::Reverse(total.outcome));
-        for total in worst_first.by_ref().take(SHOWN_MAX) {
+
+        // The count of the others is an annotation too.
+        let shown = SHOWN_MAX - usize::from(worst_first.len() > SHOWN_MAX);
+        for total in worst_first.by_ref().take(shown) {
             let place = place_properties(&total.check.place);
             let run = joined(name, " under ", &total.profile);
             let title = escape_property(&format!("{run}: {}", title(total)));
@@ -234,13 +265,14 @@ mod tests {
             },
             &Policy::default(),
         );
-        let text = annotations("s", &vec![total; 25]);
+        let text = annotations("s", &vec![total.clone(); 25]);
         let first = "::error file=my%3Adir/s.toml,line=12,title=s%3A a%2C%0A%3A%3Ab::\
                      the expectation \"a,%0A::b\" failed: 100 %25";
         assert_eq!(
             (text.lines().next(), text.lines().count()),
-            (Some(first), 11)
+            (Some(first), 10)
         );
-        assert!(text.ends_with("and 15 more like it\n"), "{text}");
+        assert!(text.ends_with("and 16 more like it\n"), "{text}");
+        assert!(!annotations("s", &vec![total; 10]).contains("more like it"));
     }
 }

@@ -280,7 +280,7 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     let (code, xml) = write(&format!("{SMALL} kip-320"));
     assert_eq!(code, ExitCode::Held as u8);
     assert!(
-        xml.contains(r#"<testsuite name="kip-320" tests="4" skipped="0" errors="0" failures="0">"#),
+        xml.contains(r#"<testsuite name="kip-320" tests="4" skipped="0" errors="0" failures="0" time="0.000">"#),
         "{xml}"
     );
     assert_eq!(xml.matches("<testcase ").count(), 4);

@@ -133,26 +133,72 @@ fn a_violation_counts_even_if_the_junit_report_cannot_be_written() {
     );
 }
 
+#[test]
+fn test_cases_have_unique_names_a_time_and_a_class_that_jenkins_can_split() {
+    let lab = Lab::new();
+    let same = "[[expect]]\nthat = 'something is appended'\nholds = 'records_appended == 2'";
+    lab.write("s.toml", format!("{WRONG}{same}"));
+    lab.run_line("isrlab replay s.toml --profile kafka-4.4 --no-files --junit out.xml")
+        .code(1);
+    let xml = lab.read("out.xml");
+    for name in ["something is appended", "something is appended (2)"] {
+        let case = format!(r#"name="{name}" classname="s.kafka-4.4.checks" time="0.000""#);
+        assert_eq!(xml.matches(&case).count(), 1, "{xml}");
+    }
+}
+
+/// Returns the script of the GitHub action, which writes `summary.md`.
+#[cfg(unix)]
+fn action(lab: &Lab) -> std::process::Command {
+    let program = std::path::PathBuf::from(env!("CARGO_BIN_EXE_isrlab"));
+    let path = std::env::join_paths(
+        std::iter::once(program.parent().unwrap().to_owned())
+            .chain(std::env::split_paths(&std::env::var_os("PATH").unwrap())),
+    );
+    let mut script =
+        std::process::Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/action"));
+    script
+        .current_dir(lab.path(""))
+        .env("PATH", path.unwrap())
+        .env("GITHUB_STEP_SUMMARY", lab.path("summary.md"))
+        .env("GITHUB_ACTIONS", "true");
+    script
+}
+
+#[cfg(unix)]
+#[test]
+fn each_line_of_the_action_keeps_its_report_and_its_text() {
+    let lab = Lab::new();
+    let text = WRONG.replace("an expectation that does not hold", "```");
+    let limits = (2..13).map(|count| {
+        format!("[[expect]]\nthat = 'limit'\nholds = 'records_appended == {count}'\n")
+    });
+    lab.write("a #1.toml", text + &limits.collect::<String>());
+    let lines = "# the team's gate\n'a #1.toml' --strict # it's strict\r\n'a #1.toml' --junit=own.xml --duration 2s";
+    let output = action(&lab).env("REPLAY", lines).output().unwrap();
+    let got = Got::of(lines.to_owned(), output).code(1);
+
+    // GitHub keeps ten of the 24 errors.
+    assert_eq!(got.err.matches("::error ").count(), 10, "{}", got.err);
+    got.err_has("::and 15 more like it");
+    assert_eq!(lab.names("isrlab-out"), ["replay-1", "replay-2"]);
+    assert_eq!(lab.read("own.xml"), lab.read("isrlab-junit/replay-2.xml"));
+    let summary = lab.read("summary.md");
+    let start = "### Failed: 12 expectations.\n\n``````text\n";
+    assert_eq!(summary.matches(start).count(), 2, "{summary}");
+}
+
 #[cfg(unix)]
 #[test]
 fn the_action_runs_all_commands_and_writes_a_summary() {
     let lab = Lab::new();
     lab.write("good.toml", SMALL);
     lab.write("bad.toml", WRONG);
-    let program = std::path::PathBuf::from(env!("CARGO_BIN_EXE_isrlab"));
-    let path = std::env::join_paths(
-        std::iter::once(program.parent().unwrap().to_owned())
-            .chain(std::env::split_paths(&std::env::var_os("PATH").unwrap())),
-    );
-    let output = std::process::Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/action"))
-        .current_dir(lab.path(""))
-        .env("PATH", path.unwrap())
+    let output = action(&lab)
         .env("REPLAY", "bad.toml\n\n'good.toml'\n$(touch injected)")
         .env("SWEEP", "good.toml --seeds 2 --no-files")
         .env("CHECK", "mirror-lag --records 2 --rule 'end_offset - lro'")
         .env("FUZZ", "good.toml --seeds 1 --no-shrink --no-files")
-        .env("GITHUB_STEP_SUMMARY", lab.path("summary.md"))
-        .env("GITHUB_ACTIONS", "true")
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
