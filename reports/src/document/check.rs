@@ -8,6 +8,7 @@ use isrlab_checker::{PropertyKind, Report};
 use isrlab_models::check::{Glossary, ModelCell, ModelCheckResults, Sentence};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{CheckTotal, Outcome, VERSION};
+use isrlab_scenarios::printable::text_field;
 use itertools::{Itertools, chain};
 use maud::{Render, html};
 use serde_json::json;
@@ -167,13 +168,12 @@ pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
         let steps = cell.counterexample_states.map(|states| states - 1);
         // The writer flattens nested tuples into one row.
         let row = (
-            (results.check, &cell.profile, &cell.condition, &cell.model),
-            (
-                &cell.property,
-                cell.kind,
-                cell.verdict,
-                results.is_failure(cell),
-            ),
+            results.check,
+            text_field(&cell.profile),
+            cell.condition.as_deref().map(text_field),
+            text_field(&cell.model),
+            text_field(&cell.property),
+            (cell.kind, cell.verdict, results.is_failure(cell)),
             (&cell.value, cell.unit, steps),
             (!property.is_checked_in_actions).then_some(property.premise_states),
             report.distinct_states,

@@ -12,7 +12,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::format::{
-    ColumnDefinition, MillisCell, Place, TableDefinition, columns, doc, schema, text_field,
+    ColumnDefinition, MillisCell, Place, TableDefinition, as_optional_text, columns, doc, schema,
+    text_field,
 };
 
 /// One row is one change of a partition, a broker or a fault. The fields of [the events](#events)
@@ -25,6 +26,7 @@ pub(crate) struct EventRow<'a> {
     /// Its name and `kind`, as in `isr-shrink`.
     event: String,
     /// The topic, if the event is about a partition.
+    #[serde(serialize_with = "as_optional_text")]
     topic: Option<&'a str>,
     /// The partition of the topic, from 0.
     partition: Option<usize>,
@@ -134,12 +136,19 @@ fn values(fields: &Value) -> Vec<String> {
 /// Formats a value as one field. A list looks like `1;2;3`, and an object like `a=1 b=2`.
 pub(crate) fn text(value: &Value) -> String {
     match value {
+        Value::Number(number) => number.to_string(),
+        _ => text_field(&flatten(value)),
+    }
+}
+
+fn flatten(value: &Value) -> String {
+    match value {
         Value::Null => String::new(),
-        Value::String(text) => text_field(text),
-        Value::Array(items) => items.iter().map(text).join(";"),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(flatten).join(";"),
         Value::Object(fields) => fields
             .iter()
-            .map(|(name, value)| format!("{name}={}", text(value)))
+            .map(|(name, value)| format!("{name}={}", flatten(value)))
             .join(" "),
         other => other.to_string(),
     }

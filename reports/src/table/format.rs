@@ -6,6 +6,7 @@
 use std::fmt::{self, Display};
 use std::io::Write;
 
+pub(crate) use isrlab_scenarios::printable::text_field;
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::{Serialize, Serializer};
@@ -104,16 +105,17 @@ pub(crate) fn writer<W: Write>(target: W) -> csv::Writer<W> {
         .from_writer(target)
 }
 
-/// Returns the field for a text of the user. An apostrophe keeps a spreadsheet from running it as a formula.
-///
-/// A number or a name may begin with a sign, because it cannot call a function.
-pub(crate) fn text_field(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "+-._".contains(c);
-    if text.trim_start().starts_with(['=', '+', '-', '@']) && !text.chars().all(is_plain) {
-        format!("'{text}")
-    } else {
-        text.to_owned()
-    }
+/// For `#[serde(serialize_with)]`: writes a text of the user as a [`text_field`].
+pub(crate) fn as_text<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&text_field(text))
+}
+
+/// Like [`as_text`], for a text that may be absent.
+pub(crate) fn as_optional_text<S: Serializer>(
+    text: &Option<&str>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    as_text(text.unwrap_or_default(), serializer)
 }
 
 // The two columns that name a partition.
@@ -121,6 +123,7 @@ pub(crate) fn text_field(text: &str) -> String {
 #[derive(Clone, Copy, Serialize, JsonSchema)]
 pub(crate) struct Place<'a> {
     /// The topic.
+    #[serde(serialize_with = "as_text")]
     pub topic: &'a str,
     /// The partition of the topic, from 0.
     pub partition: usize,
@@ -179,16 +182,6 @@ mod tests {
             String::from_utf8(rows.into_inner().unwrap()).unwrap(),
             "plain,\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",日本,\r\n"
         );
-    }
-
-    #[test]
-    fn only_formulas_get_an_apostrophe() {
-        for formula in ["=1+1", "\t=A1", "@SUM(A1)", "-1+cmd|' /C calc'!A0", "+F(1)"] {
-            assert_eq!(text_field(formula), format!("'{formula}"));
-        }
-        for plain in ["-1.5", "-1s", "a=b", ""] {
-            assert_eq!(text_field(plain), plain);
-        }
     }
 
     #[test]

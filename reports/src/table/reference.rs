@@ -25,7 +25,8 @@ To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` f
 
 `isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `formulas.csv`, `checks.csv`, `cells.csv`, `differences.csv` and `map.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
-A text that a spreadsheet would run as a formula gets an apostrophe before it.
+A text that starts with `=`, `+`, `-` or `@`, even after apostrophes or spaces, gets an apostrophe before it, so that a spreadsheet does not run it as a formula.
+A negative number gets none. To restore such a text, remove its first apostrophe.
 
 Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds a column for each varied key.
 The name ends with the unit (`_ms`, `_bytes` or `_per_s`) unless the key has it: `--vary rule.calm=5s,10s` gives `rule.calm_ms`.

@@ -12,7 +12,9 @@ use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::format::{ColumnDefinition, Digits, MillisCell, TableDefinition, text_field};
+use super::format::{
+    ColumnDefinition, Digits, MillisCell, TableDefinition, as_optional_text, text_field,
+};
 use crate::grid::Region;
 use crate::wording::{evidence, unit};
 
@@ -162,6 +164,7 @@ pub(crate) struct CheckRow<'a> {
     /// The cause of a violated property, or `unknown`.
     cause: &'a str,
     /// The setting that allows the violation.
+    #[serde(serialize_with = "as_optional_text")]
     allowed_by: Option<&'a str>,
     /// Virtual time of the first violation. For `no-divergence` and `recovers`: when it was found,
     /// often at the end of the run.

@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::events::{EventRow, text};
-use super::format::{Digits, MillisCell, Place, TableDefinition};
+use super::format::{Digits, MillisCell, Place, TableDefinition, as_optional_text, as_text};
 use crate::run_log::{Impact, RunDetails};
 
 /// Returns the definitions of a run's tables. Some exist only if the cluster has a feature, such as a mirror.
@@ -233,14 +233,17 @@ struct LagRow<'a> {
     /// Virtual time of the sample.
     time_ms: MillisCell,
     /// The topic. Empty for the sum of several partitions.
+    #[serde(serialize_with = "as_optional_text")]
     topic: Option<&'a str>,
     /// The partition of the topic, from 0. Empty for a sum.
     partition: Option<usize>,
     /// Whether the row covers all partitions that the mirror or share group reads.
     is_total: bool,
     /// The mirror or share group that reads the partition.
+    #[serde(serialize_with = "as_text")]
     actor: &'a str,
     /// The formula that computes the lag.
+    #[serde(serialize_with = "as_text")]
     formula: &'a str,
     /// The reported lag. A sum omits the unknown ones.
     reported_records: Option<i64>,
@@ -273,6 +276,7 @@ struct UtilisationRow {
     /// Virtual time of the sample.
     time_ms: MillisCell,
     /// Its name.
+    #[serde(serialize_with = "as_text")]
     resource: String,
     /// Mean rate since the previous sample.
     used_bytes_per_s: u64,

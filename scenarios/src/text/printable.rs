@@ -1,6 +1,6 @@
 //! Makes text from files safe to show.
 //!
-//! A terminal obeys control codes, and bidirectional overrides reorder what it shows.
+//! A terminal obeys control codes, bidirectional overrides reorder what it shows, and a spreadsheet runs formulas.
 
 use std::borrow::Cow;
 
@@ -43,6 +43,21 @@ pub fn one_line(text: &str) -> String {
     text.chars().map(replace).collect()
 }
 
+/// Returns the CSV field for a text of the user. An apostrophe keeps a spreadsheet from running it as a formula.
+///
+/// A formula that already has apostrophes gets another, so that a reader can always remove the first.
+pub fn text_field(text: &str) -> String {
+    let is_negative_number = text.strip_prefix('-').is_some_and(|digits| {
+        digits.chars().all(|c| c.is_ascii_digit() || c == '.') && digits.parse::<f64>().is_ok()
+    });
+    let start = text.trim_start_matches('\'').trim_start();
+    if start.starts_with(['=', '+', '-', '@']) && !is_negative_number {
+        format!("'{text}")
+    } else {
+        text.to_owned()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -56,6 +71,18 @@ mod tests {
             "ä\\u001b[2J\\u009b\\u007f\\u202e\\u2066\\u000d✓\t\r\n"
         );
         assert_eq!(one_line(HOSTILE), "ä�[2J���� ✓   ");
+    }
+
+    #[test]
+    fn only_formulas_get_an_apostrophe() {
+        for formula in [
+            "=1+1", "\t=A1", "@SUM(A1)", "+1+1", "-1-1", "-clicks", "-inf", "'=a",
+        ] {
+            assert_eq!(text_field(formula), format!("'{formula}"));
+        }
+        for plain in ["-1.5", "-1", "a=b", "'a", ""] {
+            assert_eq!(text_field(plain), plain);
+        }
     }
 
     #[test]

@@ -600,3 +600,30 @@ fn a_violation_by_a_known_bug_needs_no_experiments() {
         .code(1)
         .out_lacks("\"untried\"");
 }
+
+#[test]
+fn no_table_has_a_name_that_a_spreadsheet_would_run() {
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        "title = 'T'\nduration = '1s'\nopen.ended = true\nbrokers = 2\ntopic = [{ name = '-clicks', replicas = [1, 2] }]\n\
+         producer = [{ name = '-app', rate = '5/s' }]\nconsumer = [{ name = '-reader' }]\n\
+         fault = [{ name = '-down', kind = 'shutdown', broker = 1, at = '100ms' }]\n\
+         expect = [{ that = '+1+1', holds = 'records_lost == 0' }]",
+    );
+    lab.run_line("isrlab replay s.toml --seeds 1 --out o")
+        .code(0);
+
+    let tables = lab
+        .names("o")
+        .into_iter()
+        .filter(|name| name.ends_with(".csv"));
+    let rows = tables.flat_map(|name| lab.rows(&format!("o/{name}")));
+    let cells: Vec<_> = rows.flat_map(|row| row.into_values()).collect();
+    for name in ["'-clicks", "'-app", "'-down", "'+1+1"] {
+        assert!(cells.iter().any(|cell| cell == name), "{name}");
+    }
+    for cell in cells.iter().filter(|cell| cell.starts_with(['-', '+'])) {
+        assert!(cell.parse::<f64>().is_ok(), "{cell}");
+    }
+}

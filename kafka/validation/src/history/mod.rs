@@ -20,6 +20,7 @@ use isrlab_protocol::log::History;
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
+use isrlab_scenarios::printable::text_field;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     Allowance, Batch, Cause, Change, Event, Evidence, LeaderChange, LocalRoleChange, Observer,
@@ -173,7 +174,7 @@ pub(crate) fn offsets(plan: &RealRunPlan, run: &Observations<'_>) -> String {
     let mut table = "partition,kind,offset,key,first_offset\n".to_owned();
     for partition in 0..run.metadata.len() {
         let history = PartitionHistory::new(plan, run, partition);
-        let name = plan.partition_name(partition);
+        let name = text_field(&plan.partition_name(partition));
 
         let mut first_offsets = BTreeMap::new();
         for (offset, key) in (0..).zip(history.last_leader_log(&history.final_keys())) {
