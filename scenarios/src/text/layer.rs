@@ -137,9 +137,9 @@ impl Layer {
         }
     }
 
-    /// Returns the TOML of a file without a byte order mark, or `KEY=VALUE`.
+    /// Returns the TOML of a file, or `KEY=VALUE`.
     pub fn text(&self) -> &str {
-        self.text.strip_prefix('\u{FEFF}').unwrap_or(&self.text)
+        &self.text
     }
 
     /// Returns the key of an override; `None` for a file.
@@ -154,6 +154,15 @@ impl Layer {
     /// Whether the layer is a setting from a file of `--properties`.
     pub fn is_from_settings_file(&self) -> bool {
         !self.place.is_empty()
+    }
+
+    /// Returns the file that the layer was read from; `None` for a value of the command line.
+    pub fn source_file(&self) -> Option<&str> {
+        if self.is_from_settings_file() {
+            let file_and_line = self.place.rsplit_once(':');
+            return Some(file_and_line.map_or(&self.place, |(file, _)| file));
+        }
+        (!self.kind.is_override() && !self.is_expression()).then_some(&self.file)
     }
 
     /// Returns the option and argument that add the layer to a command; `None` for the scenario's own file.

@@ -15,6 +15,8 @@ use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
+use isrlab_scenarios::Scenario;
+use itertools::Itertools;
 use ownership::has_broken_stamp;
 pub use ownership::{Comment, OutputKind, is_any_junit, stamped};
 use serde::{Deserialize, Serialize};
@@ -51,6 +53,9 @@ pub struct Manifest {
     pub command: String,
     /// The digest of [`Plan::to_json`]; `None` for a command without a plan.
     pub plan_sha256: Option<String>,
+    /// The digest of each file that an unfinished plan has read. It explains why the plan cannot resume.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    inputs_sha256: BTreeMap<String, String>,
     /// The seeds that ran; `None` for a command without simulated runs, and until the runs have finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seeds: Option<Seeds>,
@@ -73,6 +78,7 @@ impl Manifest {
             name: name.to_owned(),
             command,
             plan_sha256: None,
+            inputs_sha256: BTreeMap::new(),
             seeds: None,
             exit_code: None,
             files: Vec::new(),
@@ -84,8 +90,22 @@ impl Manifest {
     pub fn of(plan: &Plan, command: String) -> Self {
         Manifest {
             plan_sha256: Some(digest(plan.to_json().as_bytes())),
+            inputs_sha256: input_digests(&plan.scenario),
             ..Manifest::new(plan.kind, plan.scenario.name(), command)
         }
+    }
+
+    /// Names the files and the program that have changed since an `earlier` command.
+    fn changes_since(&self, earlier: &Manifest) -> Vec<String> {
+        let (old, new) = (&earlier.inputs_sha256, &self.inputs_sha256);
+        let has_changed = |file: &&String| match (old.get(*file), new.get(*file)) {
+            (Some(old), Some(new)) => old != new,
+            // Another command may simply read other files.
+            _ => earlier.command == self.command && !old.is_empty(),
+        };
+        let files = old.keys().merge(new.keys()).dedup().filter(has_changed);
+        let program = (earlier.version != self.version).then(|| "isrlab's version".to_owned());
+        files.cloned().chain(program).collect()
     }
 
     /// Returns `None` unless the folder has a manifest by isrlab.
@@ -97,6 +117,22 @@ impl Manifest {
             .and_then(|bytes| serde_json::from_slice::<Manifest>(&bytes).ok());
         Ok(manifest.filter(|manifest| manifest.made_by == MADE_BY))
     }
+}
+
+/// Returns the digest of what a scenario has read from each file.
+fn input_digests(scenario: &Scenario) -> BTreeMap<String, String> {
+    let layers = scenario.layers().iter();
+    let layers = layers.filter_map(|layer| Some((layer.source_file()?, layer.text())));
+    let inputs = scenario.inputs().iter();
+    let inputs = inputs.map(|input| (input.name.as_str(), &*input.text));
+
+    // A file of settings gives one layer for each setting.
+    let mut digests = BTreeMap::<String, String>::new();
+    for (file, text) in layers.chain(inputs) {
+        let so_far = digests.entry(file.to_owned()).or_default();
+        *so_far = digest(format!("{so_far}{text}").as_bytes());
+    }
+    digests
 }
 
 /// The files that a command may replace in its folder.
@@ -244,10 +280,18 @@ impl Folder {
             } else {
                 "results"
             };
-            let problem = format!(
-                "holds the {what} of `{}`; nothing was changed: replace them with --force",
-                earlier.command
-            );
+            let command = &earlier.command;
+            let changes = new.changes_since(earlier).join(" and ");
+            let problem = if is_other_command || changes.is_empty() {
+                format!(
+                    "holds the {what} of `{command}`; nothing was changed: replace them with --force"
+                )
+            } else {
+                format!(
+                    "holds the {what} of `{command}`, but {changes} changed after it started; \
+                     undo that to continue, replace the results with --force"
+                )
+            };
             return Err(unusable(&self.path, &problem));
         }
         Ok(())
@@ -329,6 +373,7 @@ impl Folder {
     pub fn finish(&mut self, code: ExitCode) -> Result<(), RunError> {
         self.remove_parts()?;
         self.manifest.exit_code = Some(code as u8);
+        self.manifest.inputs_sha256.clear();
         self.seal()
     }
 
