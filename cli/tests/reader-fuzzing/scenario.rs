@@ -1,7 +1,15 @@
-//! Scenarios and rule files.
+//! Scenarios, rule files and recorded arrivals.
 #![no_main]
 
-use isrlab_scenarios::{RuleFile, Scenario};
+use isrlab_scenarios::{InputFile, Layer, RuleFile, Scenario};
+
+const RECORDED: &str = "
+title = 't'
+duration = '1s'
+brokers = 1
+topic = [{ name = 't', replicas = [1] }]
+producer = [{ name = 'p', arrivals = { kind = 'recorded', file = 'load.csv' } }]
+";
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     match Scenario::parse(text, "fuzz.toml") {
@@ -13,6 +21,14 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
         Err(error) => drop(error.to_string()),
     }
     if let Err(error) = RuleFile::parse(text, "rule.toml") {
+        drop(error.to_string());
+    }
+
+    let load = InputFile {
+        name: "load.csv".into(),
+        text: text.into(),
+    };
+    if let Err(error) = Scenario::from_layers(&[Layer::scenario("t", RECORDED)], vec![load], &[]) {
         drop(error.to_string());
     }
 });

@@ -187,9 +187,20 @@ fn parse_plan(
     at: &Location,
 ) -> Result<Targets, Problem> {
     let file = excerpt(name);
-    // The message of serde is dropped, because it may quote the file.
     let ReassignmentPlan { partitions } = serde_json::from_str(text).or_else(|error| {
-        let message = format!("{file}:{}: is not a reassignment plan", error.line());
+        // Only for a wrong value does the message of serde quote the file.
+        let cause = if error.is_data() {
+            format!(
+                "a key is missing, or has a wrong value, before column {}",
+                error.column()
+            )
+        } else {
+            error.to_string()
+        };
+        let message = format!(
+            "{file}:{}: is not a reassignment plan: {cause}",
+            error.line()
+        );
         at.refuse("file", message, ACCEPTED)
     })?;
     if partitions.is_empty() {

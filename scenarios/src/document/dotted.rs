@@ -13,6 +13,7 @@ use toml_parser::lexer::TokenKind;
 use super::{join, unquoted_quantity};
 use crate::file::schema::SchemaNode;
 use crate::text::diagnostic::Problem;
+use crate::text::suggest::pasted_character;
 
 /// Parses a scenario.
 ///
@@ -31,11 +32,28 @@ pub(super) fn parse<'a>(
     let masked = masked.insert(hide_dots(text));
     let table = DeTable::parse(masked).map_err(|error| {
         let span = error.span().unwrap_or(text.len()..text.len());
-        unquoted_quantity(text, span.start).unwrap_or_else(|| {
+        let cause = pasted_word(text, span.start).or_else(|| unquoted_quantity(text, span.start));
+        cause.unwrap_or_else(|| {
             Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
         })
     })?;
     restore_table(table.into_inner(), text, masked)
+}
+
+/// Returns the first unquoted word with a [`pasted_character`], up to the end of the line at `offset`.
+/// The parser itself often reports the word after it.
+fn pasted_word(text: &str, offset: usize) -> Option<Problem> {
+    let tokens = Source::new(text).lex();
+    let mut words = tokens
+        .take_while(|token| token.kind() != TokenKind::Newline || token.span().start() < offset)
+        .filter(|token| token.kind() == TokenKind::Atom)
+        .map(|token| token.span().start()..token.span().end());
+    let word = words.find(|word| pasted_character(&text[word.clone()]).is_some())?;
+    Some(Problem::new(
+        word.into(),
+        "",
+        "has a character that TOML does not allow here",
+    ))
 }
 
 /// Replaces the dots in unquoted keys by underscores. Keeps the dots after the name of a nested

@@ -106,6 +106,26 @@ pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_')
 }
 
+/// Turns `2 s` into `2_s`, which is one literal to `syn`. Byte positions stay the same.
+fn attach_units(text: &str) -> String {
+    let mut attached = text.to_owned();
+    for (start, _) in text.match_indices(' ') {
+        let (before, after) = text.split_at(start);
+        let number = words(before).last().unwrap_or_default();
+        let rest = after.trim_start_matches(' ');
+        let unit = words(rest).next().unwrap_or_default();
+
+        let is_duration = format!("{} {unit}", number.replace('_', ""))
+            .parse::<SimDuration>()
+            .is_ok();
+        if is_duration {
+            let spaces = after.len() - rest.len();
+            attached.replace_range(start..start + spaces, &"_".repeat(spaces));
+        }
+    }
+    attached
+}
+
 fn range_of(syntax: &impl Spanned) -> Range<usize> {
     syntax.span().byte_range()
 }
@@ -140,7 +160,9 @@ impl<Q: Quantity> Parser<'_, Q> {
                 .trim_end()
                 .ends_with(|c: char| c.is_ascii_digit()) =>
             {
-                Some("a duration has no space before its unit, and other numbers have no unit")
+                Some(
+                    "a duration has one of the units ns, us, ms, s, m, h, d, and other numbers have no unit",
+                )
             }
             _ => None,
         };
@@ -180,7 +202,7 @@ impl<Q: Quantity> Parser<'_, Q> {
 
         // Frees the positions of earlier expressions, which the thread would otherwise keep.
         proc_macro2::extra::invalidate_current_thread_spans();
-        let tokens = text.parse::<TokenStream>().map_err(|error| {
+        let tokens = attach_units(text).parse::<TokenStream>().map_err(|error| {
             let message = "has an unmatched parenthesis or quote, or a malformed number";
             self.problem(error.span().byte_range(), message)
                 .accepted(SYNTAX)

@@ -161,8 +161,8 @@ pub struct Arrivals {
     /// A CSV file, relative to the scenario. It has a sorted column `time_ns`, `time_us`, `time_ms`
     /// or `time_s`, and optionally `records`. Unix times count from the earliest row of all producers' files.
     ///
-    /// Other columns, and rows after `duration`, are [unused](verdicts.md#unused-producers). An empty `records` has the
-    /// default of the key `records`. Default: `times`.
+    /// Other columns with values, except a leading index, and rows after `duration` are
+    /// [unused](verdicts.md#unused-producers). Default: `times`.
     pub file: Option<String>,
 }
 

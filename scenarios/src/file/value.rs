@@ -5,6 +5,7 @@
 //! the value in a file, `write` converts back to such a value, and `schema` describes the accepted values.
 
 use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
+use isrlab_protocol::time::split_unit;
 use isrlab_protocol::timestamp::Compression;
 pub(crate) use isrlab_protocol::value::INT_MAX;
 pub use isrlab_protocol::value::{
@@ -102,12 +103,9 @@ pub enum Rate {
 impl Rate {
     /// Parses a text such as `0.5/s`; `None` unless it has a plain decimal number within the accepted range.
     pub(crate) fn parse_events(text: &str) -> Option<f64> {
-        let number = text.strip_suffix("/s")?;
-        let is_plain = number
-            .bytes()
-            .all(|byte| byte.is_ascii_digit() || byte == b'.');
+        let (number, unit) = split_unit(text);
         number.parse().ok().filter(|rate| {
-            is_plain && (EVENTS_PER_SECOND_MIN..=EVENTS_PER_SECOND_MAX).contains(rate)
+            unit == "/s" && (EVENTS_PER_SECOND_MIN..=EVENTS_PER_SECOND_MAX).contains(rate)
         })
     }
 
@@ -134,7 +132,7 @@ scalar! {
     };
     schema {
         "type": "string",
-        "pattern": format!(r"^([0-9]+(\.[0-9]+)?/s|{SIZE_PATTERN}(/s)?)$"),
+        "pattern": format!(r"^([0-9]+(\.[0-9]+)? */s|{SIZE_PATTERN}(/s)?)$"),
         "x-type": "rate",
         "x-label": "rate",
         "x-accepts": "a rate above 0, such as \"5000/s\" or \"0.5/s\", or bytes per second such as \"150MB/s\"",
@@ -413,6 +411,7 @@ mod tests {
     #[test]
     fn sizes_have_units() {
         assert_eq!(parse_size("1MiB"), Ok(1 << 20));
+        assert_eq!(parse_size("1 MiB"), Ok(1 << 20));
         assert_eq!(parse_size("500kB"), Ok(500_000));
         assert_eq!(parse_size("1.5TB"), Ok(1_500_000_000_000));
         assert_eq!(parse_size("10Gbit"), Ok(1_250_000_000));
@@ -423,7 +422,7 @@ mod tests {
             "10Gb",
             "-1B",
             "1mib",
-            "1 MiB",
+            "1 000MiB",
             "99999999999TiB",
             "99999999999999999999B",
             "10",

@@ -29,7 +29,7 @@ Keys have Kafka's names where Kafka has one, with or without quotes. A *fitted* 
 
 | type | form |
 | --- | --- |
-| duration | `"1.5s"`, in ns, us, ms, s, m, h or d. Times count from the start of the run. |
+| duration | `"1.5s"` or `"1.5 s"`, in ns, us, ms, s, m, h or d. Times count from the start of the run. |
 | milliseconds | A duration in whole milliseconds, or an integer as in Kafka. |
 | delay | A duration, or [a distribution](#a-distribution) such as `{ kind = "exponential", mean = "2ms" }`. |
 | size | An integer of bytes, or `"1MiB"`, in B, kB, MB, GB, TB, KiB, MiB, GiB or TiB. |

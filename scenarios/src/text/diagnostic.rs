@@ -7,6 +7,7 @@ use std::fmt;
 use std::ops::{Deref, Range};
 
 use crate::text::source::{Position, Snippet, SourceSpan, Sources};
+use crate::text::suggest::pasted_character;
 
 /// The first mistake found in a scenario. Dereferences to its [`Diagnostic`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -163,6 +164,12 @@ impl Problem {
         diagnostic.file = sources.layer(span).origin().to_owned();
         diagnostic.position = sources.position(span);
         diagnostic.snippet = sources.snippet(span);
+
+        // Nobody can see this cause in the snippet. In a whole table or array, it may be part of a valid text.
+        let marked = sources.text_of(span);
+        if !marked.starts_with(['{', '[']) {
+            diagnostic.help = pasted_character(marked).or(diagnostic.help);
+        }
         LoadError(diagnostic)
     }
 }

@@ -84,10 +84,11 @@ pub(crate) fn read_file(
         text,
         has_invalid_bytes,
     } = decode(&bytes);
-    if has_invalid_bytes {
+    // UTF-16 without a byte order mark looks like UTF-8 with null bytes.
+    if has_invalid_bytes || text.contains('\0') {
         let help = "save the file as UTF-8".to_owned();
         let mut error = error(path, "is not UTF-8 here", Some(help));
-        let first_invalid = text.find(char::REPLACEMENT_CHARACTER);
+        let first_invalid = text.find([char::REPLACEMENT_CHARACTER, '\0']);
         error.0.position = first_invalid.map(|offset| position(text.as_bytes(), offset));
         return Err(error);
     }

@@ -30,6 +30,29 @@ const SCORE_IN_NAME: f64 = 1.0;
 /// The score of a main metric whose label contains the text. These metrics come first.
 const SCORE_IN_LABEL: f64 = 2.0;
 
+/// Names the first character in `text` that is invisible or looks like ASCII, as in text from a web page or a document.
+pub(crate) fn pasted_character(text: &str) -> Option<String> {
+    text.chars().find_map(|c| {
+        let (name, remedy) = match c {
+            '\u{a0}' | '\u{202f}' => ("a no-break space", "write an ordinary space"),
+            _ if c.is_whitespace() && !c.is_ascii() => {
+                ("a special space", "write an ordinary space")
+            }
+            '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => {
+                ("an invisible character", "delete it")
+            }
+            '‘'..='‟' => ("a curly quote", "write a straight quote"),
+            '‐'..='―' | '−' => ("a dash", "write -"),
+            'µ' | 'μ' => ("a micro sign", "write u"),
+            _ => return None,
+        };
+        Some(format!(
+            "this has {name} (U+{:04X}); {remedy}",
+            u32::from(c)
+        ))
+    })
+}
+
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it, or has its words in another order.
 pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     if name.len() > NAME_BYTES_MAX {

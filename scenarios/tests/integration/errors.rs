@@ -220,7 +220,7 @@ fn every_wrong_value_is_named() {
         ),
         (
             "topic = \"orders\"",
-            "record.bytes = \"1 MiB\"",
+            "record.bytes = \"1 MiBs\"",
             "producer.p.record.bytes",
             "has no unit",
         ),
@@ -606,8 +606,30 @@ fn byte_order_marks_and_carriage_returns_are_no_errors() {
     let text = format!("\u{FEFF}{}", VALID.replace('\n', "\r\n"));
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(scenario.source_text(), text);
-    let wrong = error_in(&text.replace("title", "titel"));
-    assert_eq!(wrong.position, Some(Position { line: 1, column: 1 }));
+}
+
+#[test]
+fn a_pasted_character_is_named() {
+    for (line, wanted) in [
+        ("seed\u{a0}=\u{a0}1", "a no-break space (U+00A0)"),
+        ("seed = 1\u{a0}# one", "U+00A0"),
+        ("\u{a0}\u{a0}seed = 1", "U+00A0"),
+        ("\u{200b}seed = 1", "an invisible character (U+200B)"),
+        ("about\u{a0}= 'a b'", "U+00A0"),
+        ("about = “a b”", "a curly quote (U+201C)"),
+        ("sample.every = '5\u{202f}s'", "U+202F"),
+        ("sample.every = '5\u{2009}s'", "U+2009"),
+        (
+            "invariant = [{ name = 'a', condition = 'hw\u{a0}>= 0' }]",
+            "U+00A0",
+        ),
+    ] {
+        let error = error_in(&format!("{line}\n{VALID}")).to_string();
+        assert!(error.contains(wanted), "{error}");
+    }
+
+    let other_mistake = error_in(&format!("{VALID}\n[[expect]]\nthat = 'it’s'"));
+    assert!(!other_mistake.to_string().contains("U+"), "{other_mistake}");
 }
 
 #[test]

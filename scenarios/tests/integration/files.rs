@@ -53,7 +53,7 @@ fn folders_large_files_and_other_encodings_are_refused() {
     assert!(
         error
             .to_string()
-            .contains("latin.toml:2:13: is not UTF-8 here")
+            .contains("latin.toml:2:13: is not UTF-8 here\n  help: save the file as UTF-8")
     );
 }
 
@@ -70,7 +70,7 @@ fn recorded(csv: &[u8]) -> Result<Scenario, String> {
 
 #[test]
 fn recorded_arrivals_are_read_from_beside_the_scenario() {
-    let csv = "\u{FEFF}records, time_ms\r\n,0.5\r\n3,0.5\r\n1,20\r\n";
+    let csv = "\u{FEFF}records, time_ms\r\n2,0.5\r\n3,0.5\r\n1,20\r\n";
     let scenario = recorded(csv.as_bytes()).unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario
         .cluster_spec(&scenario.profiles()[0])
@@ -79,32 +79,75 @@ fn recorded_arrivals_are_read_from_beside_the_scenario() {
         at: SimTime::from_micros(us),
         records,
     };
-    let wanted = vec![at(500, None), at(500, Some(3)), at(20_000, Some(1))];
+    let wanted = vec![at(500, Some(2)), at(500, Some(3)), at(20_000, Some(1))];
     assert_eq!(
         spec.producers[0].arrivals,
         Arrivals::Recorded { arrivals: wanted }
     );
 }
 
+fn arrivals(csv: impl AsRef<[u8]>) -> Arrivals {
+    let scenario = recorded(csv.as_ref()).unwrap_or_else(|error| panic!("{error}"));
+    let mut unused = scenario.unused_settings(&[]).into_iter();
+    assert!(!unused.any(|unused| unused.name.ends_with("columns")));
+    let mut spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+    spec.producers.remove(0).arrivals
+}
+
 #[test]
-fn the_header_of_a_recording_may_have_capitals() {
-    let [capitals, plain] = [b"Time_S,Records\n1,5\n", b"time_s,records\n1,5\n"].map(|csv| {
-        let scenario = recorded(csv).unwrap();
-        let mut spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-        spec.producers.remove(0).arrivals
-    });
-    assert_eq!(capitals, plain);
+fn recordings_from_pandas_and_spreadsheets_equal_a_clean_one() {
+    let clean = arrivals("time_s,records\n0.5,1\n1.25,4000\n");
+    for csv in [
+        "time_s;records\r\n0,5;1\r\n1,25;4000\r\n",
+        "sep=;\ntime_s;records\n0,500;1\n1,250;4.000\n",
+        "time_s\trecords\r0.5\t1\r1.25\t4,000",
+        "time_s,records\n\"0,5\",1\n\"1,25\",4\u{a0}000\n",
+        "time_ms;records\n500;1\n1.250,0;4.000\n",
+        "time_s,records\n5e-01,1.0\n1.25E+00,4e3\n",
+        "\"Load, by time;\n\n,\ntime_s,records\n,\n0.5,1\n \n1.25,4000\n,\n",
+        "time_s,,records,note,\n0.5,,1,,\n1.25,,4000,\n",
+        ",Unnamed: 0,time_s,records\n0,7,0.5,1\n1,8,,\n2,9,1.25,4000\n",
+        " Records , \"Time (µs)\"\n1, \"500000\"\n4000, 1250000.0000000002\n",
+    ] {
+        assert_eq!(arrivals(csv), clean, "{csv:?}");
+    }
+
+    let unicode_text = "\u{FEFF}time_s\trecords\r\n0,5\t1\r\n1,25\t4000\r\n".encode_utf16();
+    let unicode_text: Vec<u8> = unicode_text.flat_map(u16::to_le_bytes).collect();
+    assert_eq!(arrivals(unicode_text), clean);
+    assert_eq!(
+        arrivals(b"K\xf6ln\ntime_s,records\n0.5,1\n1.25,4000\n"),
+        clean
+    );
+    assert_eq!(
+        arrivals("time_s\n0,5\n2\n"),
+        arrivals("time_ms\n500\n2000\n")
+    );
+    assert_eq!(arrivals("time_s\n1.250\n"), arrivals("time_ms\n1250\n"));
+}
+
+#[test]
+fn a_space_may_precede_a_unit() {
+    let load = |space: &str| {
+        let text = format!(
+            "title = 'T'\nduration = '90{space}s'\nbrokers = 1\ntopic = [{{ name = 't', replicas = [1] }}]\n\
+             producer = [{{ name = 'p', rate = '5{space}MB/s', record.bytes = '1{space}KiB' }}, {{ name = 'q', rate = '5{space}/s' }}]\n\
+             expect = [{{ that = 'a', holds = 'unavailable_ms_max <= 1.5{space}s' }}]"
+        );
+        let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
+        format!(
+            "{:?}",
+            scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
+        )
+    };
+    assert_eq!(load(" "), load(""));
 }
 
 #[test]
 fn unix_times_count_from_the_first_row() {
-    let arrivals = |csv: &str| {
-        let scenario = recorded(csv.as_bytes()).unwrap();
-        let mut spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-        spec.producers.remove(0).arrivals
-    };
     for csv in [
         "time_s\n1700000000.5\n1700000000.75\n",
+        "Title\ntime_s;\n1700000000,5;\n1,70000000075E+09;\n",
         "time_ns\n1700000000000000001\n1700000000250000001\n",
     ] {
         assert_eq!(arrivals(csv), arrivals("time_ms\n0\n250\n"));
@@ -128,7 +171,7 @@ fn the_unused_parts_of_a_recording_are_named_without_quoting_it() {
 
 #[test]
 fn wrong_recordings_are_named_with_their_line() {
-    let cases: [(&[u8], &str); 11] = [
+    let cases: &[(&[u8], &str)] = &[
         (
             b"time_s,record\n1,5\n",
             "arrivals.csv:1: has an unknown name in column 2; did you mean \"records\"?",
@@ -137,30 +180,49 @@ fn wrong_recordings_are_named_with_their_line() {
             b"time_ms\n1\n0\n",
             "arrivals.csv:3: is earlier than the row before",
         ),
+        (b"Title\r\rtime_ms\r1\r\r0\r", "arrivals.csv:6: is earlier"),
         (
-            b"time_ms\n1\n-2\n",
-            "arrivals.csv:3: has no plain decimal number in column time_ms",
+            b"time_ms\r\n1\r\n-2\r\n",
+            "arrivals.csv:3: column time_ms is not a number",
+        ),
+        (b"time_s\n5m\n", "column time_s is not a number"),
+        (b"time_s\n1e999\n", "column time_s is too large"),
+        (b"time_ms\n1.70001E+12\n", "a spreadsheet has rounded"),
+        (
+            b"time_ms\n1,234\n",
+            "arrivals.csv:2: column time_ms is ambiguous",
+        ),
+        (b"time_ms;records\n5;1.000\n", "column records is ambiguous"),
+        (
+            b"time_ms;records\n0.5;1\n1,5;1\n",
+            ":3: column time_ms has another decimal mark",
         ),
         (
-            b"time_ms\n1e3\n",
-            "arrivals.csv:2: has no plain decimal number in column time_ms",
+            b"time_ms,records\n1,100\n2,\n",
+            "arrivals.csv:3: column records is empty",
         ),
         (
-            b"time_ms,records\n1,-1\n",
-            "arrivals.csv:2: has no integer from 0 to 2147483647 in column records",
+            b"time_ms,records\n1,4.5\n",
+            "arrivals.csv:2: column records is not an integer from 0 to 2147483647",
         ),
         (
             b"time_ms,records\n1\n",
             "arrivals.csv:2: has 1 columns, but the header has 2",
         ),
-        (b"time\n1\n", "arrivals.csv:1: has no column with a time"),
+        (
+            b"time_ms,records\n0,5,1\n",
+            "a number with a comma needs quotes",
+        ),
+        (b"times\n1\n", "arrivals.csv:1: has no column with a time"),
         (b"records\n1\n", "arrivals.csv:1: has no column with a time"),
         (
             b"time_ms,time_s\n1,1\n",
             "arrivals.csv:1: has two columns of the same kind",
         ),
+        (b";time_ms\n0;1\n1,2\n", ":3: has 1 columns"),
         (b"time_ms\n", "arrivals.csv: has no rows"),
-        (b"time_ms\n\xff\n", "is not UTF-8"),
+        (b"time_ms\n1\xff\n", "is not a number"),
+        (b"PK\x03\x04\x14\0", "save it as CSV"),
     ];
     for (csv, wanted) in cases {
         let error = recorded(csv).unwrap_err();

@@ -205,8 +205,8 @@ impl fmt::Display for SimDuration {
 /// The error from parsing a [`SimDuration`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "duration {text:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h, d \
-     without a space, such as \"500us\", \"25ms\" or \"1.5s\""
+    "duration {text:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h, d, \
+     such as \"500us\", \"25ms\" or \"1.5s\""
 )]
 pub struct ParseDurationError {
     text: String,
@@ -231,7 +231,7 @@ pub(crate) enum DurationProblem {
 impl FromStr for SimDuration {
     type Err = ParseDurationError;
 
-    /// Parses a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5s`, `2m`, `1h`, `7d`.
+    /// Parses a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5 s`, `2m`, `1h`, `7d`.
     /// Rounds to the nearest nanosecond, so that a script can pass a computed number.
     ///
     /// # Errors
@@ -247,12 +247,16 @@ impl FromStr for SimDuration {
     }
 }
 
+/// Splits `1.5s` or `5 MB` into the number and the unit.
+pub fn split_unit(text: &str) -> (&str, &str) {
+    let is_unit = |c: char| !c.is_ascii_digit() && c != '.';
+    let (number, unit) = text.split_at(text.find(is_unit).unwrap_or(text.len()));
+    (number, unit.trim_start_matches(' '))
+}
+
 /// Parses a duration into nanoseconds. It uses only integers, because an `f64` would lose digits.
 fn parse_nanos(text: &str) -> Result<u64, DurationProblem> {
-    let unit_start = text
-        .find(|c: char| !c.is_ascii_digit() && c != '.')
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(unit_start);
+    let (number, unit) = split_unit(text);
     let (whole, decimals) = match number.split_once('.') {
         Some((_, "")) => return Err(DurationProblem::NotANumber),
         Some(parts) => parts,
@@ -363,7 +367,7 @@ mod tests {
         for text in ["10", "1.5"] {
             assert_eq!(problem(text), DurationProblem::NoUnit, "{text:?}");
         }
-        for text in ["1 s", "1sec", "1S", "1e3s", "1w", "1s "] {
+        for text in ["1\u{a0}s", "1 000s", "1sec", "1S", "1e3s", "1w", "1s "] {
             assert_eq!(problem(text), DurationProblem::UnknownUnit, "{text:?}");
         }
         for text in ["0.4ns", "0.0000000001s", "0.000000000000000000001h"] {
@@ -379,7 +383,7 @@ mod tests {
         assert_eq!(
             "10".parse::<SimDuration>().unwrap_err().to_string(),
             "duration \"10\" has no unit; expected a number and one of the units ns, us, ms, s, \
-             m, h, d without a space, such as \"500us\", \"25ms\" or \"1.5s\""
+             m, h, d, such as \"500us\", \"25ms\" or \"1.5s\""
         );
     }
 

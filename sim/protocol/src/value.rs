@@ -11,7 +11,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::time::{SimDuration, SimTime};
+use crate::time::{SimDuration, SimTime, split_unit};
 
 const NANOS_PER_MILLI: u64 = 1_000_000;
 
@@ -28,10 +28,10 @@ pub const MILLIS_MAX: i64 = (u64::MAX / NANOS_PER_MILLI) as i64;
 pub(crate) const LONG_MAX: i64 = i64::MAX;
 
 /// The regular expression for a whole duration.
-pub const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d)$";
+pub const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)? *(ns|us|ms|s|m|h|d)$";
 
 /// The regular expression for a size, without anchors.
-pub const SIZE_PATTERN: &str = r"[0-9]+(\.[0-9]+)?(B|[kMGT]B|[KMGT]iB|[kMG]bit)";
+pub const SIZE_PATTERN: &str = r"[0-9]+(\.[0-9]+)? *(B|[kMGT]B|[KMGT]iB|[kMG]bit)";
 
 /// A value as it is written.
 #[derive(Debug, Serialize)]
@@ -264,8 +264,7 @@ scalar! {
 /// # Errors
 /// If the number or the unit is invalid, or the size exceeds 63 bits.
 pub fn parse_size(text: &str) -> Result<i64, ValueError> {
-    let is_unit = |c: char| !c.is_ascii_digit() && c != '.';
-    let (number, unit) = text.split_at(text.find(is_unit).unwrap_or(text.len()));
+    let (number, unit) = split_unit(text);
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     if whole.is_empty() || fraction.is_empty() || fraction.contains('.') {
         return Err(invalid(text, "does not start with a number"));

@@ -283,22 +283,22 @@ fn recorded_arrivals_that_are_wrong() {
         ),
         (
             "time_ms\n-1\n",
-            "times.csv:2: has no plain decimal number in column time_ms",
+            "times.csv:2: column time_ms is not a number",
         ),
         (
             "time_ms\nNaN\n",
-            "times.csv:2: has no plain decimal number in column time_ms",
+            "times.csv:2: column time_ms is not a number",
         ),
-        ("time_ms\n1,2\n", "has 2 columns, but the header has 1"),
         (
-            "time_ms,records\n1,-1\n",
-            "has no integer from 0 to 2147483647 in column records",
+            "time_ms,records\n1,2,3\n",
+            "has 3 columns, but the header has 2",
         ),
+        ("time_ms,records\n1,-1\n", "column records is not a number"),
         (
             "time_s\n99999999999999999999\n",
-            "has no plain decimal number in column time_s",
+            "column time_s is too large",
         ),
-        ("time_ms\n\"1\n2\n", "has no plain decimal number"),
+        ("time_ms\n\"1\n2\n", "is not a number"),
     ] {
         lab.write("times.csv", csv);
         refused(&lab, &["replay", "recorded.toml", "--no-files"], wanted);
@@ -324,7 +324,7 @@ fn recorded_arrivals_as_spreadsheets_write_them() {
     for csv in [
         "time_ms\n1\n2.5\n2.5\n",
         "\u{FEFF}\"time_ms\"\r\n\"1\"\r\n\"2.5\"\r\n\"2.5\"",
-        "records, time_ms\n,1\n1,2.5\n1,2.5\n\n",
+        "records, time_ms\n1,1\n1,2.5\n1,2.5\n\n",
     ] {
         lab.write("times.csv", csv);
         let json = lab

@@ -5,14 +5,17 @@
 //!
 //! An arrival is the moment at which the application passes records to its producer.
 
+mod number;
+mod table;
+
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::RecordedArrival;
-use itertools::Itertools;
 
+use self::table::{Recording, Table};
 use super::check_order;
 use crate::allow::check_names::{COLUMNS, ROWS};
 use crate::allow::unused::UnusedSetting;
@@ -20,18 +23,16 @@ use crate::document::Location;
 use crate::file::{Arrivals, Producer};
 use crate::text::diagnostic::Problem;
 use crate::text::read::decode;
-use crate::text::suggest::{excerpt, nearest};
+use crate::text::suggest::excerpt;
 
 /// Maximum size of an input file, whose whole text stays in memory.
 const BYTES_MAX: u64 = 512 * 1024 * 1024;
-/// Maximum number of arrivals in a CSV file.
-const ROWS_MAX: usize = 10_000_000;
 /// A file that begins at this time or later has Unix times. It is in September 2001.
 const UNIX_TIME_MIN: SimTime = SimTime::from_secs(1_000_000_000);
 
 /// The description of a valid CSV file in error messages.
 const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, time_ms or time_s in rising order, and \
-                        an optional column records";
+                        an optional column records, with commas, semicolons or tabs between them";
 
 /// A file that a scenario reads: recorded arrivals, or a reassignment plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,33 +100,20 @@ enum FileError {
     NotAFile,
     #[error(" has more than {BYTES_MAX} bytes")]
     TooLarge,
+    #[error(" is not text in UTF-8, or in UTF-16 with a byte order mark; save it as CSV in UTF-8")]
+    NotText,
+    #[error("1: has no column with a time, and neither have the next lines")]
+    NoHeader,
     #[error(" has no rows")]
     Empty,
     #[error("{line}: {reason}")]
-    Line { line: u64, reason: String },
+    Line { line: usize, reason: String },
 }
 
 impl FileError {
     /// Fails with a problem about the key `file` of the table `at`.
     fn refuse<T>(self, name: &str, at: &Location, accepted: &str) -> Result<T, Problem> {
         at.refuse("file", format!("{}:{self}", excerpt(name)), accepted)
-    }
-}
-
-impl From<csv::Error> for FileError {
-    fn from(error: csv::Error) -> Self {
-        let reason = match error.kind() {
-            csv::ErrorKind::UnequalLengths {
-                expected_len, len, ..
-            } => {
-                format!("has {len} columns, but the header has {expected_len}")
-            }
-            _ => "is not valid CSV".to_owned(),
-        };
-        FileError::Line {
-            line: error.position().map_or(1, csv::Position::line),
-            reason,
-        }
     }
 }
 
@@ -137,7 +125,8 @@ impl InputFiles {
             .iter()
             .filter_map(|table| table.arrivals.as_ref()?.file.as_ref());
         // `Self::arrivals` reports a file that cannot be read.
-        let starts = names.filter_map(|name| first_time(&self.text(name).ok()?));
+        let starts =
+            names.filter_map(|name| Table::open(&self.text(name).ok()?).ok()?.first_time());
         let unix_starts = starts.filter(|&start| start >= UNIX_TIME_MIN);
         unix_starts.min().unwrap_or_default()
     }
@@ -176,10 +165,16 @@ impl InputFiles {
         load: Load<'_>,
         at: &Location,
     ) -> Result<Vec<RecordedArrival>, Problem> {
-        let parsed = parse_rows(&self.read(name, at, ACCEPTED)?);
-        let (columns, mut arrivals) = parsed.or_else(|error| error.refuse(name, at, ACCEPTED))?;
-        if let Some(reason) = columns.describe_ignored() {
-            let header = format!("{}:1", excerpt(name));
+        let text = self.read(name, at, ACCEPTED)?;
+        let table = Table::open(&text).or_else(|error| error.refuse(name, at, ACCEPTED))?;
+        let Recording {
+            mut arrivals,
+            ignored,
+        } = table
+            .read()
+            .or_else(|error| error.refuse(name, at, ACCEPTED))?;
+        if let Some(reason) = ignored {
+            let header = format!("{}:{}", excerpt(name), table.header_line());
             self.unused.push(load.unused(COLUMNS, &header, &reason));
         }
 
@@ -262,143 +257,4 @@ fn listed_arrivals(table: &Arrivals, at: &Location) -> Result<Vec<RecordedArriva
         records: table.records.as_ref().map(|records| records[index]),
     });
     Ok(arrivals.collect())
-}
-
-fn csv_reader(text: &str) -> csv::Reader<&[u8]> {
-    csv::ReaderBuilder::new()
-        .trim(csv::Trim::All)
-        .from_reader(text.as_bytes())
-}
-
-/// Returns the time of the first row of a CSV file; `None` if the file has a mistake up to there.
-fn first_time(text: &str) -> Option<SimTime> {
-    let mut reader = csv_reader(text);
-    let columns = Columns::find(reader.headers().ok()?).ok()?;
-    let row = reader.records().next()?.ok()?;
-    Some(columns.parse_row(&row).ok()?.at)
-}
-
-/// Parses a CSV file of arrivals. The result has at least one, with the time that the file gives.
-fn parse_rows(text: &str) -> Result<(Columns, Vec<RecordedArrival>), FileError> {
-    let mut reader = csv_reader(text);
-    let columns = Columns::find(reader.headers()?)?;
-
-    let mut arrivals: Vec<RecordedArrival> = Vec::new();
-    let mut row = csv::StringRecord::new();
-    while reader.read_record(&mut row)? {
-        let error = |reason| FileError::Line {
-            line: row.position().map_or(1, csv::Position::line),
-            reason,
-        };
-        let arrival = columns.parse_row(&row).map_err(error)?;
-        if arrivals.last().is_some_and(|last| last.at > arrival.at) {
-            return Err(error("is earlier than the row before".to_owned()));
-        }
-        if arrivals.len() == ROWS_MAX {
-            return Err(error(format!("has more than {ROWS_MAX} rows")));
-        }
-        arrivals.push(arrival);
-    }
-
-    if arrivals.is_empty() {
-        return Err(FileError::Empty);
-    }
-    Ok((columns, arrivals))
-}
-
-/// The indexes of the columns, and the unit of the times.
-struct Columns {
-    time: usize,
-    /// The end of the time column's name, such as `ms`.
-    unit: String,
-    records: Option<usize>,
-    ignored: Vec<usize>,
-}
-
-impl Columns {
-    /// Parses one arrival. The error is the reason for a [`FileError::Line`].
-    fn parse_row(&self, row: &csv::StringRecord) -> Result<RecordedArrival, String> {
-        let unit = &self.unit;
-        let Ok(since_start) = format!("{}{unit}", &row[self.time]).parse::<SimDuration>() else {
-            return Err(format!("has no plain decimal number in column time_{unit}"));
-        };
-
-        let records_max = i32::MAX as u32;
-        let records = match self.records.map(|column| &row[column]) {
-            None | Some("") => None,
-            Some(text) => match text.parse::<u32>() {
-                Ok(count) if count <= records_max => Some(count),
-                _ => {
-                    return Err(format!(
-                        "has no integer from 0 to {records_max} in column records"
-                    ));
-                }
-            },
-        };
-        Ok(RecordedArrival {
-            at: SimTime::ZERO + since_start,
-            records,
-        })
-    }
-
-    /// Lists the ignored columns by their numbers; `None` without any.
-    fn describe_ignored(&self) -> Option<String> {
-        let numbers = self.ignored.iter().map(|index| index + 1).join(", ");
-        let subject = match self.ignored.len() {
-            0 => return None,
-            1 => format!("column {numbers} is"),
-            _ => format!("columns {} are", excerpt(&numbers)),
-        };
-        Some(format!(
-            "{subject} ignored, because isrlab reads only time_{} and records",
-            self.unit
-        ))
-    }
-
-    /// Finds the columns by their names in the header, whatever their case.
-    fn find(header: &csv::StringRecord) -> Result<Columns, FileError> {
-        let error = |reason: &str| FileError::Line {
-            line: 1,
-            reason: reason.to_owned(),
-        };
-
-        let mut time: Option<(usize, String)> = None;
-        let mut records: Option<usize> = None;
-        let mut ignored = Vec::new();
-        for (index, name) in header.iter().enumerate() {
-            let name = name.to_lowercase();
-            let is_time = matches!(name.as_str(), "time_ns" | "time_us" | "time_ms" | "time_s");
-            let is_records = name == "records";
-            if (is_time && time.is_some()) || (is_records && records.is_some()) {
-                return Err(error("has two columns of the same kind"));
-            }
-
-            if is_time {
-                time = Some((index, name.replace("time_", "")));
-            } else if is_records {
-                records = Some(index);
-            } else {
-                ignored.push(index);
-            }
-        }
-        let (time, unit) = time.ok_or(error("has no column with a time"))?;
-
-        // Ignoring a misspelt `records` would change the load.
-        let resembles_records =
-            |index: &&usize| nearest(&header[**index], ["records"].into_iter()).is_some();
-        if records.is_none()
-            && let Some(index) = ignored.iter().find(resembles_records)
-        {
-            let number = index + 1;
-            return Err(error(&format!(
-                "has an unknown name in column {number}; did you mean \"records\"?"
-            )));
-        }
-        Ok(Columns {
-            time,
-            unit,
-            ignored,
-            records,
-        })
-    }
 }
