@@ -13,7 +13,6 @@ use hyper::Method;
 pub(crate) use hyper::StatusCode;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HOST};
-use hyper::http::uri::Authority;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -222,8 +221,10 @@ async fn respond(
 
 /// Whether a `Host` header names this machine. A tunnel may change the port.
 fn is_local(host: &str) -> bool {
-    host.parse::<Authority>().is_ok_and(|authority| {
-        let name = authority.host().to_ascii_lowercase();
-        ["127.0.0.1", "[::1]", "localhost", "localhost."].contains(&name.as_str())
-    })
+    let name = match host.rsplit_once(':') {
+        Some((name, port)) if port.parse::<u16>().is_ok() => name,
+        _ => host,
+    };
+    let names = ["127.0.0.1", "[::1]", "localhost", "localhost."];
+    names.iter().any(|local| name.eq_ignore_ascii_case(local))
 }
