@@ -5,17 +5,16 @@
 
 use std::env;
 use std::ffi::OsString;
-use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use isrlab_logs::number_after;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
-use crate::build::{all_files, files, name};
+use crate::build::{all_files, name};
 use crate::cards::{CLIENTS, Cards};
+use crate::download::download;
 use crate::faults::drops_packets;
 use crate::{Build, Error, Phase, RealRunPlan, Result, RunControl, Version, write};
 
@@ -230,62 +229,6 @@ fn jars(build: &Build, plan: &RealRunPlan, monitor: RunControl<'_>) -> Result<Ve
         return Ok(build.jars.clone());
     }
     Ok([download("log4j2", "", monitor)?, build.jars.clone()].concat())
-}
-
-/// Returns isrlab's folder in the user's cache.
-fn cache_folder() -> Result<PathBuf> {
-    let configured = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let root = configured
-        .filter(|path| path.is_absolute())
-        .or_else(|| Some(env::home_dir()?.join(".cache")))
-        .ok_or_else(|| Error::Invalid("no folder for downloads; set XDG_CACHE_HOME".to_owned()))?;
-    Ok(root.join("isrlab"))
-}
-
-/// Returns the jars of `pom.xml` from the user's cache. A folder gets its final name only when it is complete.
-fn download(name: &str, properties: &str, monitor: RunControl<'_>) -> Result<Vec<PathBuf>> {
-    let cache = cache_folder()?;
-    let pom = include_str!("../pom.xml");
-    let key = Sha256::digest([pom, properties].concat());
-    let folder = cache.join(format!("{name}-{key:.8x}"));
-    if folder.exists() {
-        return files(&folder);
-    }
-
-    let search_path = env::var_os("PATH").unwrap_or_default();
-    let has_maven = env::split_paths(&search_path).any(|path| path.join("mvn").is_file());
-    if !has_maven {
-        return Err(Error::Invalid(format!(
-            "`mvn` is not on the PATH; install Maven to download {name}, or give --kafka a distribution of 4.0 or later"
-        )));
-    }
-
-    (monitor.progress)(Phase::Downloading);
-    let lock = std::fs::create_dir_all(&cache).and_then(|()| File::create(cache.join("lock")));
-    let lock = lock.map_err(Error::file(&cache))?;
-    monitor.wait(Duration::MAX, || {
-        Ok(!matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
-    })?;
-
-    // Another process may have downloaded the jars while this one waited for the lock.
-    if !folder.exists() {
-        let work = TempDir::new_in(&cache).map_err(Error::file(&cache))?;
-        write(&work.path().join("pom.xml"), pom)?;
-        let mut maven = Command::new("mvn");
-        maven.args(["-q", "-B", "-U", "dependency:copy-dependencies"]);
-        maven.args(properties.split_whitespace()).current_dir(&work);
-        let result = monitor.run(&format!("downloading {name}"), &mut maven, || Ok(()));
-        result.map_err(|error| match error {
-            Error::Process(text) if text.contains("Could not find") => {
-                Error::Invalid(text.lines().take(2).collect::<Vec<_>>().join("\n"))
-            }
-            other => other,
-        })?;
-
-        let jars = work.path().join("target/dependency");
-        std::fs::rename(&jars, &folder).map_err(Error::file(&jars))?;
-    }
-    files(&folder)
 }
 
 #[cfg(test)]

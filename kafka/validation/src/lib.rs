@@ -14,6 +14,7 @@ mod cluster;
 pub mod compare;
 mod controller_faults;
 mod disturbance;
+mod download;
 mod driver;
 mod effects;
 mod error;

@@ -4,5 +4,6 @@ mod agreement;
 mod commands;
 mod facade;
 mod live;
+mod maven;
 mod play;
 mod reproduce;
