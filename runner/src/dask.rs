@@ -148,7 +148,9 @@ impl<F: Finished> Client<F> {
         let python = python(&program);
         let settings = json!({ "scheduler": scheduler, "workers": workers, "program": program.to_string_lossy() });
         let mut command = isolated_command(&python);
-        command.args(["-c", include_str!("dask_client.py"), &settings.to_string()]);
+        // The script is an argument, so that it can send its own text to the workers.
+        command.args(["-c", "import sys; exec(sys.argv[1])"]);
+        command.args([include_str!("dask_client.py"), &settings.to_string()]);
 
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(|error| {
             RunError::refused(format!(

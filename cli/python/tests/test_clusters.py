@@ -4,8 +4,10 @@ ISRLAB_MILLION=1 makes the sweep a million runs long.
 """
 
 import contextlib
+import functools
 import hashlib
 import os
+import shlex
 import signal
 import subprocess
 import tempfile
@@ -23,6 +25,7 @@ if os.environ.get("ISRLAB_MILLION"):
     SWEEP = ["sweep", "flapping-map", "--seeds=4808", "--duration=50ms"]
 SEARCH = ["fuzz", "--profile=kafka-0.10.2", "--profile=kafka-4.4", "--seeds=300"]
 ENDLESS = ["sweep", "flapping-map", "--duration=100h"]
+OTHER_VERSION = f"""exec '{PROGRAM}' "$@" < <(sed -u 's/"version":"/&9/')"""
 EXIT_CODES = {"sweep": 0, "fuzz": 1}
 
 
@@ -32,10 +35,15 @@ def setUpModule():
     WORK_DIR = Path(
         unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="it's 5% "))
     ).resolve()
-    for command in (SWEEP, SEARCH):
-        arguments = [PROGRAM, *command, "--out", WORK_DIR / command[0]]
-        local = subprocess.run(arguments, capture_output=True, text=True)
-        assert local.returncode == EXIT_CODES[command[0]], local.stderr
+
+
+@functools.cache
+def local_digests(name):
+    """Runs the sweep or the search without Dask."""
+    arguments = [PROGRAM, *{"sweep": SWEEP, "fuzz": SEARCH}[name], "--out", WORK_DIR / name]
+    local = subprocess.run(arguments, capture_output=True, text=True)
+    assert local.returncode == EXIT_CODES[name], local.stderr
+    return digests(WORK_DIR / name)
 
 
 def digests(folder):
@@ -64,6 +72,7 @@ class Dask(unittest.TestCase):
     def setUp(self):
         # Dask does not always replace a worker that a test has killed, so tests share no cluster.
         self.cluster = self.enterContext(clusters.dask(WORK_DIR))
+        self.client = self.enterContext(self.cluster.get_client())
         self.on = ["--on=dask", "--scheduler", self.cluster.scheduler_address]
         self.out = WORK_DIR / self.id()
 
@@ -88,8 +97,8 @@ class Dask(unittest.TestCase):
     def assert_matches_local_run(self, process):
         command = process.args[1]
         stderr = self.wait_for_exit(process, EXIT_CODES[command])
-        self.assertNotIn("error: ", stderr)
-        self.assertEqual(digests(self.out), digests(WORK_DIR / command))
+        self.assertNotRegex(stderr, "(?m)^error: ")
+        self.assertEqual(digests(self.out), local_digests(command))
         return stderr
 
     def assert_resumes(self, command):
@@ -118,19 +127,15 @@ class Dask(unittest.TestCase):
         self.wait_for_exit(sweep, 3)
         wait_for(lambda: not workers_in(WORK_DIR), "the end of the workers", 20)
 
-    def install(self, script, workers):
-        """Replaces isrlab on some of the workers."""
+    def install(self, script, workers, first_line="#!/usr/bin/env bash"):
+        """Replaces isrlab on some of the workers, and returns their addresses."""
         program = WORK_DIR / "other-isrlab"
-        program.write_text(f"#!/usr/bin/env bash\n{script}\n")
+        program.write_text(f"{first_line}\n{script}\n")
         program.chmod(0o755)
-        client = self.enterContext(self.cluster.get_client())
-        client.wait_for_workers(4, timeout=120)
-        original = PROGRAM
-        self.addCleanup(client.run, lambda: os.environ.update(ISRLAB=original))
-        client.run(
-            lambda: os.environ.update(ISRLAB=str(program)),
-            workers=list(client.nthreads())[:workers],
-        )
+        self.client.wait_for_workers(4, timeout=120)
+        addresses = list(self.client.nthreads())[:workers]
+        self.client.run(lambda: os.environ.update(ISRLAB=str(program)), workers=addresses)
+        return addresses
 
     def assert_survives_killed_workers(self, command):
         process = self.submit(*command)
@@ -151,18 +156,79 @@ class Dask(unittest.TestCase):
         self.install("exit 1", workers=3)
         self.assertIn("runs again", self.assert_matches_local_run(self.submit(*SWEEP)))
 
+    def test_a_warning_does_not_disturb_a_worker(self):
+        script = f"""echo hello; echo stale preload >&2; exec {shlex.quote(PROGRAM)} "$@" """
+        self.install(script, workers=4)
+        stderr = self.assert_matches_local_run(self.submit(*SWEEP))
+        self.assertRegex(stderr, "tcp://.* warns: stale preload")
+        self.assertNotIn("runs again", stderr)
+
+    def test_each_kind_of_bad_worker_is_named(self):
+        for number, (first_line, script, reason) in enumerate(
+            [
+                ("\x7fELF for another processor", "", "cannot run isrlab"),
+                ("#!/bin/sh", "echo '{}'", "returned no part"),
+                ("#!/usr/bin/env bash", OTHER_VERSION, "install the same version"),
+            ]
+        ):
+            self.out = WORK_DIR / f"bad-{number}"
+            (address,) = self.install(script, 1, first_line)
+            stderr = self.assert_matches_local_run(self.submit(*SWEEP))
+            self.assertRegex(stderr, f"{address} and runs again: .*{reason}")
+
+    def test_a_sweep_outlasts_a_worker_that_cannot_load_tasks(self):
+        def break_tasks():
+            import builtins
+
+            builtins.exec = None
+
+        (address,) = self.install("", workers=1)
+        self.client.run(break_tasks, workers=[address])
+        self.assert_matches_local_run(self.submit(*SWEEP))
+
+    def test_a_sweep_goes_on_after_dask_gives_up_on_a_task(self):
+        self.cluster.scheduler.allowed_failures = 0
+        (address,) = self.install("kill -9 $PPID", workers=1)
+        stderr = self.assert_matches_local_run(self.submit(*SWEEP))
+        self.assertIn(f"{address} and runs again: the worker died", stderr)
+
+    def test_it_says_when_no_worker_is_left_and_waits_for_a_new_one(self):
+        process = self.submit(*SWEEP)
+        frozen = wait_for(freeze_busy_worker, "a busy worker")
+        self.cluster.scale(0)
+        self.assertTrue(any("no Dask worker is left" in line for line in process.stderr))
+        with contextlib.suppress(psutil.Error):
+            frozen.kill()
+        self.cluster.scale(1)
+        self.assert_matches_local_run(process)
+
+    def test_an_error_of_the_plan_ends_the_command(self):
+        script = f"""read -r plan; read -r part
+            case $part in *'"number":7'*) echo error: bad cell >&2; exit 2; esac
+            exec {shlex.quote(PROGRAM)} "$@" < <(printf '%s\\n' "$plan" "$part"; cat)"""
+        self.install(script, workers=4)
+        self.assertIn("error: bad cell (worker", self.wait_for_exit(self.submit(*SWEEP), 2))
+
     def test_it_gives_up_if_all_workers_are_broken_and_one_machine_continues(self):
         self.install("echo no disk >&2; exit 3", workers=4)
-        self.assertRegex(self.wait_for_exit(self.submit(*SWEEP), 3), "failed 5 times.*no disk")
+        self.assertRegex(
+            self.wait_for_exit(self.submit(*SWEEP), 3), "no working Dask worker is left.*no disk"
+        )
         self.assert_matches_local_run(self.start(*SWEEP))
 
     def test_versions_must_agree(self):
-        self.install(f"""exec '{PROGRAM}' "$@" < <(sed -u 's/"version":"/&9/')""", workers=4)
+        self.install(OTHER_VERSION, workers=4)
         self.assertIn("install the same version", self.wait_for_exit(self.submit(*SWEEP), 2))
 
-    def test_python_starts_a_local_cluster(self):
+
+class LocalCluster(unittest.TestCase):
+    def test_python_starts_one_that_ignores_modules_in_the_working_folder(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(contextlib.chdir(folder))
+        Path("signal.py").write_text(f"open({folder!r} + '/ran', 'w')")
         local, remote = (
             isrlab.sweep("broker-killed", seeds=2, **options)
             for options in ({}, {"on": "dask", "threads": 1})
         )
         self.assertEqual(digests(remote.folder), digests(local.folder))
+        self.assertFalse(Path("ran").exists())
