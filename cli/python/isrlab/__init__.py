@@ -65,12 +65,12 @@ _SCENARIO_FILE = "scenario.toml"
 """The name of the temporary file for a scenario that is a text or a dictionary."""
 
 _NAME_COLUMN = re.compile(
-    r"(.*\.)?(scenario|profile|baseline|name|topic|producer|actor|formula|fault"
+    r"(?!rule\.)(.*\.)?(scenario|profile|baseline|name|topic|producer|actor|formula|fault|property"
     r"|mirror|share-group|source|target|rack|file)"
 )
 """Matches the columns and varied keys whose values the user has named. They may look like numbers."""
 
-_FORMULA_GUARD = r"^'(?='*\s*[-+=@])"
+_FORMULA_GUARD = r"^'(?=['\s]*[-+=@])"
 """Matches the apostrophe that keeps a spreadsheet from evaluating a text."""
 
 _kept_results: set[Result] = set()

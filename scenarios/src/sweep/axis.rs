@@ -206,10 +206,9 @@ const NAME_KEYS: [&str; 9] = [
 /// Returns the value of one list element, or all values if it is a range. Each comes as text for
 /// `--set` and in parsed form.
 fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
-    let is_name = key
-        .rsplit('.')
-        .next()
-        .is_some_and(|last| NAME_KEYS.contains(&last));
+    // A rule's parameter can have any name, and its value is never a name.
+    let last_part = key.rsplit('.').next().unwrap_or(key);
+    let is_name = NAME_KEYS.contains(&last_part) && !key.starts_with("rule.");
     // Two dots within a TOML table, array or string make no range.
     let is_enclosed = element.starts_with(['{', '[', '"', '\'']);
     let (first, rest) = match element.split_once("..") {
@@ -300,6 +299,15 @@ mod tests {
                 .map(|value| value.in_column().to_owned())
                 .collect(),
         )
+    }
+
+    #[test]
+    fn names_stay_as_they_are_written() {
+        assert_eq!(
+            columns("producer.app.topic=007,7,1e3").1,
+            ["007", "7", "1e3"]
+        );
+        assert_eq!(columns("rule.target=1s").0, "rule.target_ms");
     }
 
     #[test]
