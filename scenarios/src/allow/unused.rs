@@ -27,8 +27,12 @@ pub enum UnusedReason {
     NotLogged,
     /// It has the prefix `producer.` or `consumer.` in the file of that client.
     ClientPrefix,
-    /// Its file has both `KAFKA_*` and `KAFKA_CFG_*` variables, and at least as many of the other kind.
-    RarerPrefix,
+    /// It is a `KAFKA_CFG_*` variable, and the id and the roles show an image other than Bitnami's.
+    BitnamiVariable,
+    /// The id and the roles show Bitnami's image, which ignores this variable.
+    IgnoredByBitnami,
+    /// Only some images read this variable, and the files do not show the image.
+    UnknownImage,
     /// Its prefix takes it to no task of a simulated mirror.
     ConnectPrefix,
     /// Its file fits both a broker and a client.
@@ -57,9 +61,16 @@ impl fmt::Display for UnusedReason {
             Hidden => "Kafka has hidden its value",
             NotLogged => "Kafka logs every setting, so lines of this block are missing",
             ClientPrefix => "a client ignores this prefix in its own file; remove the prefix",
-            RarerPrefix => {
-                "the file has both KAFKA_* and KAFKA_CFG_* variables, and an image reads only one kind; \
-                Bitnami's reads KAFKA_CFG_*, and the others read KAFKA_*"
+            BitnamiVariable => {
+                "only Bitnami's image reads KAFKA_CFG_*, but the id and the roles are given as for other images; \
+                use their prefix"
+            }
+            IgnoredByBitnami => {
+                "the variables are for Bitnami's image, which ignores this one; give the setting only as KAFKA_CFG_*"
+            }
+            UnknownImage => {
+                "Bitnami's image reads KAFKA_CFG_* and the others read KAFKA_*, \
+                but the id and the roles do not show the image; use one prefix"
             }
             ConnectPrefix => {
                 "Kafka gives a setting with this prefix to no task of the simulated flow; \

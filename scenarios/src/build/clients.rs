@@ -434,6 +434,19 @@ fn producer_settings(
     }
     let mut settings = settings::apply_with_prefix(prefix, given, defaults, at)?;
 
+    // Client 4.0, which also added the rebootstrap, no longer turns idempotence off for this setting.
+    let is_strict = settings.rules.rebootstrap && settings.enable_idempotence;
+    if is_strict && idempotence.is_none() && settings.max_in_flight > IDEMPOTENT_IN_FLIGHT_MAX {
+        return at.refuse(
+            &format!("{prefix}max.in.flight.requests.per.connection"),
+            format!(
+                "is {}, which Kafka's producer refuses from 4.0 on",
+                settings.max_in_flight
+            ),
+            format!("at most {IDEMPOTENT_IN_FLIGHT_MAX}, or enable.idempotence = false"),
+        );
+    }
+
     // These two defaults give way to the other settings.
     if idempotence.is_none() {
         let allows_idempotence = settings.acks == Acks::All

@@ -6,17 +6,19 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools;
 
-use super::java::Entry;
+use super::entry::Entry;
 use super::librdkafka;
 use super::names::{TASKS_MAX, concerns_replication, is_default, setting_in, table_names};
-use super::value::{Value, layers_for, plain_value, property_layer};
+use super::value::{Value, layers_for, plain_value, plain_values, property_layer};
 use super::versioned::{BY_VERSION, VersionedSetting};
 use crate::allow::unused::{UnusedReason, UnusedSetting};
 use crate::file::ScenarioFile;
 use crate::file::schema::SchemaNode;
+use crate::kafka::accepted::Accepted;
 use crate::kafka::{
     CLIENTS, TOPIC, can_change_result, fixed_default, is_setting_of, setting_names, split_client,
 };
+use crate::text::diagnostic::LoadError;
 use crate::text::layer::Layer;
 use crate::text::suggest::nearest;
 
@@ -57,6 +59,8 @@ pub(super) struct Account {
     pub warnings: Vec<String>,
     /// Notes that tell the user how ambiguous parts of the files were interpreted.
     pub readings: Vec<String>,
+    /// Whether a setting of the latest file is simulated, or is compared with the simulation.
+    pub is_file_used: bool,
 }
 
 impl Account {
@@ -111,23 +115,54 @@ impl Account {
         Some(format!("not settings of Kafka: {shown}"))
     }
 
+    /// Returns the normalised value of an entry, for a `key` such as `settings.num.io.threads` with this `schema`.
+    ///
+    /// `accepted` has the values that Kafka takes, and the caller has checked those. If a scenario cannot hold the value,
+    /// the setting becomes unused, and this returns `None`.
+    ///
+    /// # Errors
+    /// If the value is a placeholder, or if only the schema can judge it and refuses it.
+    pub(super) fn simulate(
+        &mut self,
+        key: &str,
+        schema: SchemaNode,
+        accepted: Option<Accepted>,
+        entry: &Entry,
+        file: &str,
+    ) -> Result<Option<Value>, LoadError> {
+        self.is_file_used = true;
+        let name = key.trim_start_matches("settings.").to_owned();
+        if let Some(text) = plain_value(key, &entry.value, schema) {
+            self.simulated.insert(name.clone());
+            return Ok(Some(Value {
+                name,
+                text,
+                ..Value::of(entry, file)
+            }));
+        }
+
+        let values = plain_values(key, schema);
+        if accepted.is_none() || entry.is_placeholder() {
+            return Err(entry.invalid(file, key, values));
+        }
+        let name = split_client(&name).map_or(&*name, |(_, name)| name);
+        let reason = UnusedReason::Overruled(format!("isrlab simulates only {values}"));
+        self.note_unused(name, &entry.place(file), reason);
+        Ok(None)
+    }
+
     /// Handles a setting that is in the wrong file, such as `acks` in a broker's file.
     ///
     /// The setting may be meant for the scenario's topics, producers or consumers, so it can be recorded as unused for
-    /// each of these three kinds. Returns for how many kinds the setting could change the result.
-    pub(super) fn add_misplaced(
-        &mut self,
-        entry: &Entry,
-        place: &str,
-        scenario: &ScenarioFile,
-    ) -> usize {
+    /// each of these three kinds.
+    pub(super) fn add_misplaced(&mut self, entry: &Entry, place: &str, scenario: &ScenarioFile) {
         let [producer, consumer] = CLIENTS;
         let (prefix, name) = split_client(&entry.name).unzip();
         let name = name.unwrap_or(&entry.name);
         let mut sections = vec![TOPIC, producer, consumer];
         sections.retain(|&section| prefix.is_none_or(|prefix| prefix == section));
 
-        let mut used = 0;
+        let mut has_reader = false;
         for section in sections {
             let tables = table_names(scenario, section);
             if tables.is_empty() || !is_setting_of(section, name) {
@@ -135,7 +170,8 @@ impl Account {
             }
             let Some(schema) = SchemaNode::section(section).key(name) else {
                 let default = fixed_default(section, name);
-                used += self.check_default(section, name, &entry.value, default, place);
+                self.check_default(section, name, &entry.value, default, place);
+                has_reader |= default.is_some();
                 continue;
             };
 
@@ -149,15 +185,15 @@ impl Account {
                 }
                 None => self.unused.push(unused),
             }
-            used += 1;
+            has_reader = true;
         }
+        self.is_file_used |= has_reader;
 
         // The setting may be meant for MirrorMaker 2's clients, which do not read this file. So still report it.
-        if used == 0 && concerns_replication(name) {
+        if !has_reader && concerns_replication(name) {
             let reason = UnusedReason::NoReader;
             self.unused.push(UnusedSetting::new(name, place, reason));
         }
-        used
     }
 
     /// Records a simulated setting that Kafka ignores in the file of a client, although `[settings]` has it.
@@ -173,8 +209,7 @@ impl Account {
 
     /// Compares a setting that is not simulated with its [`fixed_default`], and records it as unused if they differ.
     ///
-    /// Returns the number of compared settings, for the caller's total: 1, or 0 if the setting has no listed `default`.
-    /// Only settings that could change the result have a listed default.
+    /// Only settings that could change the result have a `default`.
     pub(super) fn check_default(
         &mut self,
         owner: &str,
@@ -182,10 +217,9 @@ impl Account {
         value: &str,
         default: Option<&'static str>,
         place: &str,
-    ) -> usize {
-        let Some(default) = default else {
-            return 0;
-        };
+    ) {
+        let Some(default) = default else { return };
+        self.is_file_used = true;
 
         if default == BY_VERSION {
             self.versioned
@@ -195,7 +229,6 @@ impl Account {
             let reason = UnusedReason::NotSimulated(shown.unwrap_or("not set"));
             self.unused.push(UnusedSetting::new(name, place, reason));
         }
-        1
     }
 
     /// Records an unused setting, with a note for the user.
@@ -238,7 +271,7 @@ impl Account {
         } else {
             UnusedReason::Misspelt
         };
-        if can_change_result(librdkafka::java_name_of(near).unwrap_or(near)) {
+        if can_change_result(librdkafka::java_name(near).unwrap_or(near)) {
             self.unused.push(UnusedSetting::new(near, place, reason));
         }
         Some(near)

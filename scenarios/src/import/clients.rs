@@ -30,6 +30,8 @@ pub(super) struct Clients {
     pub librdkafka_file: Option<String>,
     /// `FILE:LINE` of each setting without the prefix `producer.` or `consumer.`.
     pub unprefixed: BTreeSet<String>,
+    /// Each `replication.factor` of MirrorMaker 2, with the topics that its mirror writes to.
+    pub mirror_factors: Vec<(Value, Vec<String>)>,
 }
 
 impl Clients {

@@ -11,7 +11,7 @@ use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
 use super::dump::{LoggedElr, Section};
-use super::java::Entry;
+use super::entry::Entry;
 use super::nodes::{Nodes, RACK, Roles};
 use crate::allow::unused::{UnusedSetting, VERSION};
 use crate::kafka::{ELR, PROTOCOL};
@@ -164,20 +164,13 @@ impl StatedCluster {
         self.controller_files.keys().copied().exactly_one().ok()
     }
 
-    /// Calls [`Self::other_controller`] for each kind of controller in the files. Returns each mismatch, paired with
-    /// `true` if its file configures ZooKeeper.
+    /// Returns the mismatch of each kind of controller in the files, paired with `true` for ZooKeeper.
     pub(super) fn other_controllers(
         &self,
         profiles: &[Profile],
     ) -> impl Iterator<Item = (bool, UnusedSetting)> {
-        self.controller_files
-            .iter()
-            .filter_map(|(&has_zookeeper, file)| {
-                Some((
-                    has_zookeeper,
-                    self.other_controller(has_zookeeper, file, profiles)?,
-                ))
-            })
+        let kinds = self.controller_files.iter();
+        kinds.filter_map(|(&kind, file)| Some((kind, self.other_controller(kind, file, profiles)?)))
     }
 
     /// Reports a mismatch if `file` configures ZooKeeper and any of the `profiles` simulates KRaft, or the reverse.
@@ -190,22 +183,16 @@ impl StatedCluster {
         file: &str,
         profiles: &[Profile],
     ) -> Option<UnusedSetting> {
-        let name = if has_zookeeper {
-            "zookeeper.connect"
+        use ControllerKind::{Kraft, ZooKeeper};
+        let (name, controller, wanted, simulated) = if has_zookeeper {
+            ("zookeeper.connect", ZooKeeper, "ZooKeeper", "KRaft")
         } else {
-            "process.roles"
+            ("process.roles", Kraft, "KRaft", "ZooKeeper")
         };
-        let wanted = if has_zookeeper { "ZooKeeper" } else { "KRaft" };
-        let simulated = if has_zookeeper { "KRaft" } else { "ZooKeeper" };
         let others = profile_names(profiles, |profile| {
             profile.controller.has_zookeeper() != has_zookeeper
         })?;
 
-        let controller = if has_zookeeper {
-            ControllerKind::ZooKeeper
-        } else {
-            ControllerKind::Kraft
-        };
         let suggested = match self.profile(Some(has_zookeeper)) {
             Some(profile) if profile.controller.has_zookeeper() == has_zookeeper => profile,
             _ => Profile::latest(

@@ -14,7 +14,7 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 
 use super::cluster::elr_difference;
-use super::java::Source;
+use super::entry::Source;
 use super::nodes::{Node, Nodes};
 use super::quorum::{other_voters, voter_without_file};
 use super::read::Files;
@@ -181,13 +181,17 @@ pub(super) fn unused_settings(
     let factor = applied
         .iter()
         .find(|value| value.name == FACTOR && !value.is_default);
-    let other_factor =
-        factor.and_then(|factor| in_all(&clusters, |cluster| other_factor(factor, cluster)));
-    unused.extend(
-        differences
-            .chain(other_factor)
-            .unique_by(|setting| setting.name.clone()),
-    );
+    let mirrors = files.clients.mirror_factors.iter();
+    let of_mirrors = mirrors.map(|(factor, targets)| (factor, Some(&targets[..])));
+    let factors = factor
+        .map(|&factor| (factor, None))
+        .into_iter()
+        .chain(of_mirrors);
+    let other_factors = factors.filter_map(|(factor, topics)| {
+        in_all(&clusters, |cluster| other_factor(factor, topics, cluster))
+    });
+    let reports = differences.chain(other_factors);
+    unused.extend(reports.unique_by(|setting| setting.name.clone()));
     unused
 }
 
@@ -200,12 +204,19 @@ fn in_all(
     reports?.into_iter().next()
 }
 
-/// Reports a `default.replication.factor` that one of the topics does not have. It changes no topic.
-fn other_factor(factor: &Value, cluster: &ClusterSpec) -> Option<UnusedSetting> {
-    let mut partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
+/// Reports a replication factor that one of the topics with these `names`, or else of all topics, does not have. It
+/// changes no topic.
+fn other_factor(
+    factor: &Value,
+    names: Option<&[String]>,
+    cluster: &ClusterSpec,
+) -> Option<UnusedSetting> {
+    let topics = cluster.topics.iter();
+    let topics = topics.filter(|topic| names.is_none_or(|names| names.contains(&topic.name)));
+    let mut partitions = topics.flat_map(|topic| &topic.partitions);
     let differs = partitions.any(|partition| partition.replicas.len().to_string() != factor.text);
     let reason = "a topic of the scenario has another number of replicas";
-    differs.then(|| UnusedSetting::overruled(FACTOR, &factor.place, reason))
+    differs.then(|| UnusedSetting::overruled(&factor.name, &factor.place, reason))
 }
 
 /// Reports an output of `kafka-configs` that a cluster with the ELR cannot give, if `cluster` has the ELR.

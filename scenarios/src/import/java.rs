@@ -1,77 +1,24 @@
-//! Java properties files, and files with environment variables.
+//! Java properties files, as `java.util.Properties` reads them.
 //!
-//! The parser is our own: the crate `java-properties` would add `regex` and `encoding_rs` to the
-//! build, to replace 50 lines.
+//! The crates for this format refuse valid files: `java-properties` 2.0 a comment with `C:\users`, and `jprop` 0.2 a
+//! value with `C:\data`.
+
+use super::entry::{Entry, Source, error_at};
+use crate::text::diagnostic::LoadError;
 
 /// The characters that `java.util.Properties` skips.
 const SPACES: [char; 3] = [' ', '\t', '\x0c'];
 
-/// The quotes of a shell.
-const QUOTES: [char; 2] = ['"', '\''];
-
-/// A name and its value. Either may be a secret, because a malformed line can put any text there.
-#[derive(Clone)]
-pub(super) struct Entry {
-    pub name: String,
-    pub value: String,
-    /// The line of the file on which it starts, from 1.
-    pub line: usize,
-    pub source: Source,
-    /// Whether a dump lists the value only because it is Kafka's default.
-    pub is_default: bool,
-}
-
-impl Entry {
-    pub(super) fn new(name: &str, value: &str, line: usize, source: Source) -> Self {
-        Entry {
-            name: name.to_owned(),
-            value: value.to_owned(),
-            line,
-            source,
-            is_default: false,
-        }
-    }
-
-    /// Returns `FILE:LINE`.
-    pub(super) fn place(&self, file: &str) -> String {
-        format!("{file}:{}", self.line)
-    }
-}
-
-/// Where a value comes from. A later source takes precedence (KIP-226).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Source {
-    /// The files lack the setting.
-    Absent,
-    /// The user has written it into a file.
-    Written,
-    /// A node or a client has logged it.
-    Logged,
-    /// `kafka-configs` has printed it for a running broker, and it is not dynamic.
-    Described,
-    /// An operator has set it for all running brokers.
-    DynamicForCluster,
-    /// An operator has set it for one running broker.
-    DynamicForBroker,
-}
-
-impl Source {
-    pub(super) fn is_dynamic(self) -> bool {
-        self >= Source::DynamicForCluster
-    }
-}
-
 /// Parses names and values like Java's `Properties.load`, and trims the values like Kafka.
 ///
 /// `=`, `:` or a space separates a name from its value, and a backslash continues a line.
-/// Also reads `export KAFKA_NAME="value"`.
-pub(super) fn entries(text: &str) -> Vec<Entry> {
-    let text = text.replace("\r\n", "\n");
+pub(super) fn entries(bytes: &[u8], file: &str) -> Result<Vec<Entry>, LoadError> {
+    let text = encoding_rs::mem::decode_latin1(bytes).replace("\r\n", "\n");
     let mut lines = (1..).zip(text.split(['\n', '\r']));
     let mut entries = Vec::new();
     while let Some((line, mut part)) = lines.next() {
         part = part.trim_start_matches(SPACES);
-        if part.is_empty() || part.starts_with(['#', '!']) {
+        if part.is_empty() || part == "\\" || part.starts_with(['#', '!']) {
             continue;
         }
 
@@ -83,24 +30,20 @@ pub(super) fn entries(text: &str) -> Vec<Entry> {
         }
         joined += part;
 
-        let variable = joined
-            .strip_prefix("export ")
-            .filter(|rest| rest.starts_with("KAFKA_"));
-        let (name, mut value) = split(variable.unwrap_or(&joined));
-        if name.starts_with("KAFKA_") {
-            // A variable follows the rules of a shell, which has trailing comments and quotes.
-            value = value.split_once(" #").map_or(value, |(before, _)| before);
-            value = value.trim().trim_matches(QUOTES);
-        }
-        let value = unescape(value);
-        entries.push(Entry::new(
-            &unescape(name),
-            value.trim(),
-            line,
-            Source::Written,
-        ));
+        let (name, value) = split(&joined);
+        let Some((name, value)) = unescape(name).zip(unescape(value)) else {
+            let message = "has a \\u without four hexadecimal digits, so Kafka refuses the file";
+            let help = "write each backslash twice, or use / in a path";
+            return Err(error_at(&format!("{file}:{line}"), message, help));
+        };
+        entries.push(Entry::new(&name, trim(&value), line, Source::Written));
     }
-    entries
+    Ok(entries)
+}
+
+/// Trims like Java's `String.trim`, which keeps a no-break space.
+pub(super) fn trim(text: &str) -> &str {
+    text.trim_matches(|c| c <= ' ')
 }
 
 /// Whether a line ends with a backslash that is not itself escaped.
@@ -123,7 +66,7 @@ fn split(line: &str) -> (&str, &str) {
 }
 
 /// Replaces Java's escapes, such as `\n` and `\u00e9`. A backslash before any other character is dropped.
-fn unescape(escaped: &str) -> String {
+fn unescape(escaped: &str) -> Option<String> {
     let mut text = String::new();
     let mut chars = escaped.chars();
     while let Some(c) = chars.next() {
@@ -138,14 +81,14 @@ fn unescape(escaped: &str) -> String {
             Some('r') => Some('\r'),
             Some('t') => Some('\t'),
             Some('u') => {
-                let code = u32::from_str_radix(&chars.by_ref().take(4).collect::<String>(), 16);
-                let decoded = code.ok().and_then(char::from_u32);
-                decoded.or(Some(char::REPLACEMENT_CHARACTER))
+                let code =
+                    (0..4).try_fold(0, |code, _| Some(code * 16 + chars.next()?.to_digit(16)?))?;
+                char::from_u32(code).or(Some(char::REPLACEMENT_CHARACTER))
             }
             other => other,
         });
     }
-    text
+    Some(text)
 }
 
 #[cfg(test)]
@@ -161,13 +104,11 @@ mod tests {
             ("a\\:\\ \\u0062 c", "a: b", "c"),
             ("a\\\r\n  b \\\n#c", "ab", "#c"),
             ("a\\", "a", ""),
-            ("export KAFKA_A=\"1\" # one", "KAFKA_A", "1"),
+            ("# C:\\users\n\ta=C:\\data", "a", "C:data"),
         ] {
-            let expected = [(name.to_owned(), value.to_owned())];
-            let found = entries(text)
-                .into_iter()
-                .map(|entry| (entry.name, entry.value));
-            assert_eq!(found.into_iter().collect::<Vec<_>>(), expected, "{text:?}");
+            let found = entries(text.as_bytes(), "f").unwrap();
+            let pairs = found.iter().map(|entry| (&*entry.name, &*entry.value));
+            assert_eq!(pairs.collect::<Vec<_>>(), [(name, value)], "{text:?}");
         }
     }
 }

@@ -2,8 +2,12 @@
 //!
 //! Scenarios use the Java names. The names and values of librdkafka are from its CONFIGURATION.md.
 
-use super::java::Entry;
-use crate::kafka::{BROKER, is_setting, is_setting_of, split_client};
+use super::entry::Entry;
+use crate::kafka::accepted::Accepted;
+use crate::kafka::{
+    BROKER, LIBRDKAFKA, can_change_result, is_setting, is_setting_of, split_client,
+};
+use crate::text::diagnostic::LoadError;
 
 /// The names of librdkafka, each with the name in the Java clients. Brokers also have three of them.
 pub(super) const NAMES: [(&str, &str); 15] = [
@@ -24,62 +28,63 @@ pub(super) const NAMES: [(&str, &str); 15] = [
     ("socket.send.buffer.bytes", "send.buffer.bytes"),
 ];
 
-/// Returns the name without the prefix `producer.` or `consumer.`.
-fn bare(entry: &Entry) -> &str {
-    split_client(&entry.name).map_or(&entry.name, |(_, name)| name)
+/// Returns a name without the prefix `producer.` or `consumer.`.
+fn bare(name: &str) -> &str {
+    split_client(name).map_or(name, |(_, name)| name)
 }
 
 /// Returns the Java name of a setting, if librdkafka has another name for it.
-pub(super) fn java_name(entry: &Entry) -> Option<&'static str> {
-    java_name_of(bare(entry))
-}
-
-/// Like [`java_name`], for a name without a prefix.
-pub(super) fn java_name_of(name: &str) -> Option<&'static str> {
-    let &(_, java) = NAMES.iter().find(|&&(synonym, _)| synonym == name)?;
+pub(super) fn java_name(name: &str) -> Option<&'static str> {
+    let &(_, java) = NAMES.iter().find(|&&(synonym, _)| synonym == bare(name))?;
     Some(java)
 }
 
-/// Whether the names fit librdkafka, and neither a Java client nor a broker.
-fn fits(entries: &[Entry]) -> bool {
+/// Whether the names fit librdkafka and no broker. If they also fit a Java client, `is_expected` decides.
+pub(super) fn fits(entries: &[Entry], is_expected: bool) -> bool {
+    let names = || entries.iter().map(|entry| entry.name.as_str());
     // A synonym that Kafka itself lacks decides alone.
-    let is_own_synonym = |entry: &Entry| java_name(entry).is_some() && !is_setting(bare(entry));
-    if entries.iter().any(is_own_synonym) {
+    if names().any(|name| java_name(name).is_some() && !is_setting(bare(name))) {
         return true;
     }
 
-    let known = || entries.iter().filter(|entry| is_setting(bare(entry)));
-    let rules_out_broker = |entry: &Entry| !is_setting_of(BROKER, &entry.name);
-    // `librdkafka` and `not-java` are sections of `kafka_settings.txt`.
-    let rules_out_java =
-        |entry: &Entry| java_name(entry).is_some() || is_setting_of("not-java", bare(entry));
-    known().all(|entry| is_setting_of("librdkafka", bare(entry)))
-        && known().any(rules_out_broker)
-        && known().any(rules_out_java)
+    let known = || names().filter(|name| is_setting(bare(name)));
+    // `not-java` is a section of `kafka_settings.txt`.
+    let rules_out_java = |name| java_name(name).is_some() || is_setting_of("not-java", bare(name));
+    known().all(|name| is_setting_of(LIBRDKAFKA, bare(name)))
+        && known().any(|name| !is_setting_of(BROKER, name))
+        && (is_expected || known().any(rules_out_java))
 }
 
-/// Rewrites the settings for the Java clients if they are librdkafka's.
-/// Returns whether they configure a producer of librdkafka.
-pub(super) fn translate(entries: &mut [Entry]) -> bool {
-    if !fits(entries) {
-        return false;
-    }
-
+/// Checks the settings as librdkafka does, and rewrites them for the Java clients. Returns whether they configure a
+/// producer.
+pub(super) fn translate(entries: &mut [Entry], file: &str) -> Result<bool, LoadError> {
     for entry in &mut *entries {
-        if let Some(java) = java_name(entry) {
-            // One Java name has the prefix `consumer.`, which the entry may already have.
-            entry.name = entry
-                .name
-                .replace(bare(entry), java)
-                .replace("consumer.consumer.", "consumer.");
+        let name = bare(&entry.name).to_owned();
+        if is_setting(&name) && can_change_result(&name) && !is_setting_of(LIBRDKAFKA, &name) {
+            let message =
+                format!("has {name}, which librdkafka refuses, among names of librdkafka");
+            return Err(entry.error(file, &message, "keep the names of one library"));
         }
+        if let Some(accepted) = Accepted::of(LIBRDKAFKA, &name) {
+            entry.value = accepted.as_in_librdkafka(&entry.value);
+        }
+        entry.check(LIBRDKAFKA, &name, file)?;
 
-        let value = match (bare(entry), entry.value.as_str()) {
+        if let Some(java) = java_name(&name) {
+            // One Java name has the prefix `consumer.`, which the entry may already have.
+            let renamed = entry.name.replace(&name, java);
+            entry.name = renamed.replace("consumer.consumer.", "consumer.");
+        }
+        let value = match (bare(&entry.name), entry.value.as_str()) {
             ("auto.offset.reset", "smallest" | "beginning") => "earliest",
             ("auto.offset.reset", "largest" | "end") => "latest",
             // In librdkafka, 0 means no timeout, or the operating system's buffer size.
             ("delivery.timeout.ms", "0") => "2147483647",
             ("receive.buffer.bytes" | "send.buffer.bytes", "0") => "-1",
+            // A scenario has whole milliseconds.
+            ("linger.ms", text) => &text
+                .parse()
+                .map_or(text.to_owned(), |ms: f64| ms.ceil().to_string()),
             _ => continue,
         };
         entry.value = value.to_owned();
@@ -88,11 +93,10 @@ pub(super) fn translate(entries: &mut [Entry]) -> bool {
     // The settings are a producer's unless they fit only a consumer.
     // librdkafka's consumer also takes `message.max.bytes`, which is now called `max.request.size`.
     let lacks_a_setting = |client| {
-        entries
-            .iter()
-            .map(bare)
-            .filter(|name| is_setting(name))
-            .any(|name| !is_setting_of(client, name) && name != "max.request.size")
+        let mut names = entries.iter().map(|entry| bare(&entry.name));
+        names.any(|name| {
+            is_setting(name) && !is_setting_of(client, name) && name != "max.request.size"
+        })
     };
-    lacks_a_setting("consumer") || !lacks_a_setting("producer")
+    Ok(lacks_a_setting("consumer") || !lacks_a_setting("producer"))
 }

@@ -10,16 +10,18 @@ use itertools::Itertools;
 
 use super::account::Account;
 use super::clients::Clients;
-use super::java::Entry;
+use super::entry::Entry;
 use super::names::TASKS_MAX;
 use super::value::Value;
 use super::versioned::MIRROR;
 use crate::allow::unused::UnusedReason;
 use crate::file::schema::SchemaNode;
 use crate::file::{Mirror, ScenarioFile};
+use crate::kafka::accepted::Accepted;
 use crate::kafka::{fixed_default, is_connect_setting, is_setting, is_setting_of};
 use crate::text::diagnostic::LoadError;
 
+const FACTOR: &str = "replication.factor";
 const FLUSH: &str = "offset.flush.";
 const HEARTBEATS: &str = "emit.heartbeats.enabled";
 const LAG_METRIC: &str = "replication.record.lag.metric.";
@@ -74,7 +76,7 @@ impl ConnectPart {
             // A file with only `consumer.*` names is a connector's if the scenario has no other consumers.
             let only_mirrors_read = scenario.consumers.is_empty() && !scenario.mirrors.is_empty();
             let is_for_consumer = |entry: &Entry| entry.name.starts_with(Mirror::CONSUMER);
-            (only_mirrors_read && entries.iter().all(is_for_consumer))
+            (only_mirrors_read && !entries.is_empty() && entries.iter().all(is_for_consumer))
                 .then_some(ConnectPart::Connector)
         }
     }
@@ -237,7 +239,7 @@ fn with_prefix(name: &str, known: &str) -> String {
     words.dedup().chain([known]).join(".")
 }
 
-/// Adds the settings of one part of Connect, and returns how many of them are used.
+/// Adds the settings of one part of Connect.
 pub(super) fn add_connect(
     clients: &mut Clients,
     account: &mut Account,
@@ -245,7 +247,7 @@ pub(super) fn add_connect(
     entries: &[Entry],
     file: &str,
     scenario: &ScenarioFile,
-) -> Result<usize, LoadError> {
+) -> Result<(), LoadError> {
     let last: BTreeMap<_, _> = entries
         .iter()
         .map(|entry| (entry.name.as_str(), entry))
@@ -259,34 +261,47 @@ pub(super) fn add_connect(
     } else {
         &[]
     };
+    let selects_flow = |entry: &&&Entry| matches!(flow_key(&entry.name), "clusters" | "enabled");
+    if let Some(entry) = last
+        .values()
+        .filter(selects_flow)
+        .find(|entry| entry.is_placeholder())
+    {
+        return Err(entry.invalid(
+            file,
+            flow_key(&entry.name),
+            "a value that selects flows".into(),
+        ));
+    }
     let flows = enabled_flows(entries, &last);
 
     let mut handled = BTreeSet::new();
-    let mut used = 0;
     for mirror in mirrors {
         let flow = flow_for(mirror, &flows);
+        if let Some(factor) = factor_of(part, flow, &last, file)? {
+            clients.mirror_factors.push((factor, mirror.target.clone()));
+        }
+
         for (rank, route) in routes(part, flow).into_iter().enumerate() {
             let Some(route) = route else { continue };
+            // A file without any of these settings shows that the mirror has the defaults.
+            account.is_file_used = true;
             clients.add_file(format!("mirror.{}.{}", mirror.name, route.key_prefix), file);
-            for entry in last.values() {
-                let Entry {
-                    name, value, line, ..
-                } = entry;
+            for (&name, entry) in &last {
                 let Some(key) = route.key_for(name) else {
                     continue;
                 };
 
-                let place = format!("{file}:{line}");
+                let (client, setting) = (route.client(), &key[route.key_prefix.len()..]);
+                entry.check(client, setting, file)?;
                 if let Some(schema) = SchemaNode::section("mirror").key(&key) {
-                    let full_key = format!("mirror.{}.{key}", mirror.name);
-                    account.simulated.insert(full_key.clone());
-                    clients
-                        .values
-                        .push((rank, Value::checked(&full_key, schema, entry, file)?));
-                    used += 1;
+                    let key = format!("mirror.{}.{key}", mirror.name);
+                    let accepted = Accepted::of(client, setting);
+                    let value = account.simulate(&key, schema, accepted, entry, file)?;
+                    clients.values.extend(value.map(|value| (rank, value)));
                 } else {
-                    let default = fixed_default(route.client(), &key[route.key_prefix.len()..]);
-                    used += account.check_default(MIRROR, &key, value, default, &place);
+                    let default = fixed_default(client, setting);
+                    account.check_default(MIRROR, &key, &entry.value, default, &entry.place(file));
                     account.not_simulated.insert(key);
                 }
                 handled.insert(name);
@@ -317,7 +332,7 @@ pub(super) fn add_connect(
         .collect();
 
     for entry in last.values() {
-        if handled.contains(&entry.name) {
+        if handled.contains(entry.name.as_str()) {
             continue;
         }
         if let Some(key) = other_routes
@@ -328,22 +343,46 @@ pub(super) fn add_connect(
                 .not_applicable
                 .insert(format!("{key} of another flow"));
         } else {
-            let place = format!("{file}:{}", entry.line);
-            used += add_other(account, &entry.name, &entry.value, &place, mirrors);
+            add_other(account, entry, &entry.place(file), !mirrors.is_empty());
         }
     }
-    Ok(used)
+    Ok(())
 }
 
-/// Records a setting of Connect that has reached none of the `mirrors`. Returns 1 if it counts as used, else 0.
-fn add_other(
-    account: &mut Account,
-    name: &str,
-    value: &str,
-    place: &str,
-    mirrors: &[Mirror],
-) -> usize {
-    let has_mirror = !mirrors.is_empty();
+/// Returns a name without the prefix of its flow.
+fn flow_key(name: &str) -> &str {
+    let of_flow = name
+        .split_once("->")
+        .and_then(|(_, rest)| rest.split_once('.'));
+    of_flow.map_or(name, |(_, key)| key)
+}
+
+/// Returns the number of replicas of the topics that a flow creates, if the file gives one.
+fn factor_of(
+    part: ConnectPart,
+    flow: Option<Flow<'_>>,
+    last: &BTreeMap<&str, &Entry>,
+    file: &str,
+) -> Result<Option<Value>, LoadError> {
+    let scopes = Scopes::of(part, flow);
+    let mut prefixes = [scopes.connector, scopes.all_flows].into_iter().flatten();
+    let Some(entry) = prefixes.find_map(|prefix| last.get(&*(prefix + FACTOR))) else {
+        return Ok(None);
+    };
+
+    let invalid = |_| entry.invalid(file, FACTOR, "an integer".to_owned());
+    let factor: i16 = entry.value.parse().map_err(invalid)?;
+    // -1 leaves the number to the brokers.
+    Ok((factor != -1).then(|| Value {
+        name: FACTOR.to_owned(),
+        text: factor.to_string(),
+        ..Value::of(entry, file)
+    }))
+}
+
+/// Records a setting of Connect that has reached no mirror.
+fn add_other(account: &mut Account, entry: &Entry, place: &str, has_mirror: bool) {
+    let (name, value) = (entry.name.as_str(), &entry.value);
     let is_simulated = |name: &str| {
         let keys = [Mirror::CONSUMER, Mirror::PRODUCER].map(|prefix| format!("{prefix}{name}"));
         name == TASKS_MAX
@@ -376,7 +415,7 @@ fn add_other(
             account.not_simulated.insert(known.to_owned());
             if has_mirror {
                 let default = fixed_default("connect", known);
-                return account.check_default(MIRROR, known, value, default, place);
+                account.check_default(MIRROR, known, value, default, place);
             }
         }
         // The setting is simulated, but no route has brought it to a mirror.
@@ -390,10 +429,8 @@ fn add_other(
         None => {
             let bare = ["override.", "producer.", "consumer."]
                 .iter()
-                .find_map(|prefix| name.rsplit_once(prefix))
-                .or_else(|| name.split_once("->")?.1.split_once('.'));
-            account.add_unknown(bare.map_or(name, |(_, rest)| rest), place);
+                .find_map(|prefix| name.rsplit_once(prefix));
+            account.add_unknown(bare.map_or(flow_key(name), |(_, rest)| rest), place);
         }
     }
-    0
 }

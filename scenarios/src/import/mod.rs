@@ -6,7 +6,7 @@
 //! 2. [`resolve`] finds the value of each setting that is in force on its [readers](crate::kafka::Readers).
 //! 3. [`compare`] applies those values to the scenario, and reports the differences that keep a test from passing.
 //!
-//! A file contains either Java properties ([`java`]) or a [`dump`]: settings that Kafka has logged at startup, or that
+//! A file contains Java properties ([`java`]), a container's [`variables`], or a [`dump`]: settings that Kafka has logged at startup, or that
 //! `kafka-configs --describe` has printed.
 //!
 //! These files contain passwords. So no text of a file is shown or written, except the name of a known setting, and the
@@ -18,6 +18,7 @@ mod cluster;
 mod compare;
 mod defaults;
 mod dump;
+mod entry;
 mod export;
 mod format;
 mod gaps;
@@ -30,6 +31,7 @@ mod quorum;
 mod read;
 mod resolve;
 mod value;
+mod variables;
 mod versioned;
 
 use std::iter::zip;
@@ -40,11 +42,11 @@ pub(crate) use compare::{Holder, Simulated, WrittenValue};
 pub(crate) use defaults::{broker_defaults, has_value};
 pub(crate) use dump::is_dump;
 use format::KindCheck;
-pub(crate) use format::{YAML_HELP, is_yaml};
+pub(crate) use format::{YAML_HELP, is_yaml, looks_like_settings};
 use isrlab_protocol::Profile;
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
-pub(crate) use names::{looks_like_settings, table_names};
+pub(crate) use names::table_names;
 use read::Files;
 use value::{Value, layers_for, property_layer};
 

@@ -2,24 +2,24 @@
 //!
 //! The *owner* of a setting is the component that has it: `broker`, `topic`, `producer` or `consumer`.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use itertools::Itertools;
 
-use super::java::{self, Entry};
+use super::entry::Entry;
 use super::librdkafka;
 use crate::file::ScenarioFile;
 use crate::file::schema::SchemaNode;
 use crate::kafka::{
-    BROKER, CLIENTS, LAYOUT_SETTINGS, Readers, TOPIC, is_not_simulated, is_setting, is_setting_of,
-    setting_names, split_client,
+    BROKER, CLIENTS, Readers, TOPIC, is_not_simulated, is_setting, is_setting_of, setting_names,
+    split_client,
 };
 
 pub(super) const TASKS_MAX: &str = "tasks.max";
 
-/// The prefix of the variables of Bitnami's image.
-const CFG_PREFIX: &str = "KAFKA_CFG_";
+/// The prefix of a container's variables, and the longer one of Bitnami's image.
+pub(super) const PREFIX: &str = "KAFKA_";
+pub(super) const CFG_PREFIX: &str = "KAFKA_CFG_";
 
 /// The name prefixes of the settings that affect data loss and availability.
 const REPLICATION_PREFIXES: [&str; 14] = [
@@ -78,11 +78,6 @@ pub(super) fn owners_and_name<'a>(
         client => is_setting_of(client, name) && !table_names(scenario, client).is_empty(),
     });
     (owners, name)
-}
-
-/// Whether a text, read as Java properties, has a setting of Kafka.
-pub(crate) fn looks_like_settings(text: &str) -> bool {
-    java::entries(text).iter().any(is_known_entry)
 }
 
 /// Returns the Kafka setting that an unknown name abbreviates (`min.isr`), or that follows a prefix such as
@@ -145,9 +140,7 @@ pub(super) fn is_topic_file(entries: &[Entry]) -> bool {
 
 /// Converts a container's environment variable to a setting name. For example, `KAFKA_CFG_NODE_ID` becomes `node.id`.
 pub(super) fn setting_name(name: &str) -> String {
-    let variable = name
-        .strip_prefix(CFG_PREFIX)
-        .or(name.strip_prefix("KAFKA_"));
+    let variable = name.strip_prefix(CFG_PREFIX).or(name.strip_prefix(PREFIX));
     variable.map_or(name.to_owned(), |variable| {
         variable.to_lowercase().replace('_', ".")
     })
@@ -163,41 +156,9 @@ pub(super) fn without_listener(name: &str) -> &str {
     of_listener.unwrap_or(name)
 }
 
-/// Returns the variables that a container may ignore, because its file has both `KAFKA_*` and `KAFKA_CFG_*`.
-///
-/// Bitnami's image reads the second kind, and the others read the first (`KafkaDockerWrapper`). So the rarer kind is
-/// probably a mistake. With equal numbers, either can be.
-pub(super) fn with_rarer_prefix(entries: &[Entry]) -> Vec<Entry> {
-    let has_cfg = |entry: &Entry| entry.name.starts_with(CFG_PREFIX);
-    let works_in_both = |entry: &Entry| {
-        let name = setting_name(&entry.name);
-        let is_twin = |other: &Entry| {
-            has_cfg(other) != has_cfg(entry)
-                && other.value == entry.value
-                && setting_name(&other.name) == name
-        };
-        // Bitnami's image also reads ids, roles, voters and addresses without `CFG_`.
-        name.contains("listener")
-            || LAYOUT_SETTINGS.contains(&name.as_str())
-            || entries.iter().any(is_twin)
-    };
-
-    let variables = entries
-        .iter()
-        .filter(|entry| entry.name.starts_with("KAFKA_"));
-    let deciding = variables.filter(|entry| is_known_entry(entry) && !works_in_both(entry));
-    let (with_cfg, without): (Vec<_>, Vec<_>) = deciding.cloned().partition(has_cfg);
-
-    // No other image starts with such an id or such roles.
-    let shows_bitnami = |entry: &&Entry| {
-        has_cfg(entry) && LAYOUT_SETTINGS.contains(&setting_name(&entry.name).as_str())
-    };
-    let cfg_count = with_cfg.len() + entries.iter().filter(shows_bitnami).count();
-    match cfg_count.cmp(&without.len()) {
-        Ordering::Less => with_cfg,
-        Ordering::Greater => without,
-        Ordering::Equal => [with_cfg, without].concat(),
-    }
+/// Whether a name is a variable that stands for a known setting.
+pub(super) fn is_variable(name: &str) -> bool {
+    name.starts_with(PREFIX) && is_known_name(name)
 }
 
 /// Whether a scenario's `[settings]` table, which configures the brokers, accepts a key of this name.
@@ -205,9 +166,14 @@ pub(super) fn is_settings_key(name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
 }
 
-/// Whether an entry is a known setting under Kafka's name, librdkafka's name, or as a `KAFKA_*` environment variable.
+/// Whether a name is a known setting under Kafka's name, librdkafka's name, or as a `KAFKA_*` environment variable.
+fn is_known_name(name: &str) -> bool {
+    let name = setting_name(name);
+    is_known(without_listener(&name)) || librdkafka::java_name(&name).is_some()
+}
+
 pub(super) fn is_known_entry(entry: &Entry) -> bool {
-    is_known(without_listener(&setting_name(&entry.name))) || librdkafka::java_name(entry).is_some()
+    is_known_name(&entry.name)
 }
 
 /// Whether `name` is a Kafka setting or a key of a scenario's `[settings]` table. A client setting may have the prefix
@@ -273,21 +239,17 @@ pub(super) fn file_owners(entries: &[Entry]) -> Vec<&'static str> {
 /// Returns the names of the scenario's tables in a `section`: `topic`, or one of [`CLIENTS`].
 pub(crate) fn table_names<'a>(scenario: &'a ScenarioFile, section: &str) -> Vec<&'a str> {
     match section {
-        TOPIC => scenario
-            .topics
-            .iter()
-            .map(|topic| &*topic.name)
-            .collect::<Vec<_>>(),
+        TOPIC => scenario.topics.iter().map(|table| &*table.name).collect(),
         "producer" => scenario
             .producers
             .iter()
-            .map(|producer| &*producer.name)
-            .collect::<Vec<_>>(),
+            .map(|table| &*table.name)
+            .collect(),
         _ => scenario
             .consumers
             .iter()
-            .map(|consumer| &*consumer.name)
-            .collect::<Vec<_>>(),
+            .map(|table| &*table.name)
+            .collect(),
     }
 }
 

@@ -11,8 +11,9 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 
 use super::dump::{DumpKind, Section};
+use super::entry::{Entry, Source, error_at};
 use super::format::{TOPIC_HELP, file_and_log_error};
-use super::java::{Entry, Source};
+use super::java::trim;
 use super::names::{is_node_setting, is_settings_key};
 use super::value::Value;
 use crate::kafka::{BROKER, Readers, TOPIC, fixed_default, is_setting_of};
@@ -55,8 +56,8 @@ impl<T: Clone + PartialEq> Stated<T> {
             .find(|other| other.value != in_force[0].value)
         {
             let message = format!("gives a node {what} than {}", in_force[0].place);
-            let help = "give each node its own node.id".to_owned();
-            return Err(LoadError::in_file(&other.place, message, Some(help)));
+            let help = "give each node its own node.id";
+            return Err(error_at(&other.place, &message, help));
         }
         Ok(in_force.first().copied().cloned())
     }
@@ -79,15 +80,11 @@ impl Roles {
     pub(super) fn of(section: &Section) -> Option<(Self, &Entry)> {
         let given = |name| section.entry(name).filter(|entry| !entry.value.is_empty());
         let entry = given(ROLES).or(given("zookeeper.connect"))?;
-        let roles = match (
-            entry.value.contains("broker"),
-            entry.value.contains("controller"),
-        ) {
+        let roles = match ["broker", "controller"].map(|role| entry.value.contains(role)) {
             _ if entry.name != ROLES => Roles::WithZooKeeper,
-            (true, true) => Roles::Both,
-            (true, false) => Roles::Broker,
-            (false, true) => Roles::Controller,
-            (false, false) => return None,
+            [true, true] => Roles::Both,
+            [true, false] => Roles::Broker,
+            [false, _] => Roles::Controller,
         };
         Some((roles, entry))
     }
@@ -121,30 +118,34 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    fn of(section: &Section, file: &str) -> Self {
+    /// Fails if the roles or the voters are invalid, or are a placeholder.
+    fn of(section: &Section, file: &str) -> Result<Self, LoadError> {
+        let is_role = |role: &str| matches!(role, "broker" | "controller");
+        check_list(section, ROLES, "broker, controller or both", file, is_role)?;
+        let is_voter = |voter: &str| voter_id(voter).is_some();
+        check_list(section, VOTERS, "a list of ID@HOST:PORT", file, is_voter)?;
+
         let entry_with = |name, mark| {
             section
                 .entry(name)
                 .filter(|entry| entry.value.contains(mark))
         };
 
-        // A voter is `ID@HOST:PORT`. A single bootstrap server may be a name for all voters, so it does not count.
-        let id_of = |voter: &str| voter.split_once('@')?.0.trim().parse().ok();
+        // A single bootstrap server may be a name for all voters, so it does not count.
         let voters = entry_with(VOTERS, '@')
             .or(entry_with(BOOTSTRAP, ','))
             .map(|entry| {
-                let ids = entry.value.split_terminator(',').map(id_of).sorted();
+                let ids = entry.value.split_terminator(',').map(voter_id).sorted();
                 Stated::new(ids.collect(), entry, file)
             });
 
         // A placeholder stands for another rack on each node.
-        let is_rack = |entry: &&Entry| !entry.value.is_empty() && !entry.value.contains('$');
-        let rack = section.entry(RACK).filter(is_rack);
-        Layout {
+        let rack = section.entry(RACK).filter(|entry| !entry.is_placeholder());
+        Ok(Layout {
             roles: Roles::of(section).map(|(roles, entry)| Stated::new(roles, entry, file)),
             voters,
             rack: rack.map(|entry| Stated::new(entry.value.clone(), entry, file)),
-        }
+        })
     }
 
     fn join(files: &[&NodeFile]) -> Result<Self, LoadError> {
@@ -154,6 +155,27 @@ impl Layout {
             voters: Stated::agreed(layouts().flat_map(|layout| &layout.voters), "other voters")?,
             rack: Stated::agreed(layouts().flat_map(|layout| &layout.rack), "another rack")?,
         })
+    }
+}
+
+/// Returns the id in `ID@HOST:PORT`.
+fn voter_id(voter: &str) -> Option<i32> {
+    voter.split_once('@')?.0.trim().parse().ok()
+}
+
+/// Fails if the list `name` has an element that is not valid.
+fn check_list(
+    section: &Section,
+    name: &str,
+    accepted: &str,
+    file: &str,
+    is_valid: fn(&str) -> bool,
+) -> Result<(), LoadError> {
+    match section.entry(name).filter(|entry| !entry.value.is_empty()) {
+        Some(entry) if !entry.value.split(',').map(trim).all(is_valid) => {
+            Err(entry.invalid(file, name, accepted.to_owned()))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -173,7 +195,7 @@ impl NodeFile {
     /// Starts the file for a section. It has only the settings that a log shows as not set.
     ///
     /// # Errors
-    /// If the section has two ids.
+    /// If the section has two ids, or invalid roles or voters.
     pub(super) fn new(section: &Section, path: &str) -> Result<Self, LoadError> {
         // `kafka-configs` also prints `null` for a setting that only has a synonym.
         let unset = section
@@ -191,7 +213,7 @@ impl NodeFile {
         Ok(NodeFile {
             path: path.to_owned(),
             id: node_id(section, path)?,
-            layout: Layout::of(section, path),
+            layout: Layout::of(section, path)?,
             kind: section.dump.as_ref().map(|dump| dump.kind),
             values: values.collect(),
         })
@@ -244,12 +266,8 @@ fn node_id(section: &Section, path: &str) -> Result<Option<i32>, LoadError> {
 
     let first = distinct.next().map(|(id, _)| id);
     if let Some((_, second)) = distinct.next() {
-        let help = "put the settings of each node into a file of its own".to_owned();
-        return Err(LoadError::in_file(
-            &second.place(path),
-            "has the id of a second node",
-            Some(help),
-        ));
+        let help = "put the settings of each node into a file of its own";
+        return Err(second.error(path, "has the id of a second node", help));
     }
     Ok(section.dump.as_ref().and_then(|dump| dump.broker).or(first))
 }

@@ -7,7 +7,7 @@ use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
 use super::account::Account;
-use super::java::Source;
+use super::entry::Source;
 use super::nodes::{BOOTSTRAP, Nodes, ROLES, Roles, Stated, VOTERS};
 use super::value::Value;
 use crate::allow::unused::{CONTROLLERS, UnusedReason, UnusedSetting};

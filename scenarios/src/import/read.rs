@@ -1,37 +1,35 @@
 //! The first step: reads the files into [`Nodes`] and [`Clients`].
-//!
-//! The methods that add settings return how many they have used, which means kept for the simulation or compared with
-//! it. That count only serves to reject a file that contributes nothing.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use isrlab_protocol::Profile;
-use isrlab_protocol::profile::ClientProfile;
-
+use isrlab_protocol::profile::{ClientProfile, KafkaVersion};
 use itertools::Itertools;
 
 use super::account::{Account, spelling_help};
 use super::clients::{Clients, DEFAULT_RANK};
 use super::cluster::StatedCluster;
 use super::dump::{Dump, DumpKind, Section};
+use super::entry::{Entry, Source, error_at};
 use super::format::{KindCheck, read_sections, topic_error};
 use super::gaps::LoggedBlock;
-use super::java::{Entry, Source};
 use super::mirror::{self, ConnectPart};
 use super::names::{
     ambiguous_entries, file_owners, is_known, is_known_entry, is_node_setting, is_settings_key,
-    is_topic_file, owners_and_name, setting_name, table_names, with_rarer_prefix, without_listener,
+    is_topic_file, owners_and_name, setting_name, table_names, without_listener,
 };
 use super::nodes::{NodeFile, Nodes};
 use super::value::{Value, layers_for};
+use super::variables::{self, Image};
 use super::{defaults, librdkafka};
 use crate::allow::unused::{UnusedReason, UnusedSetting};
 use crate::file::schema::SchemaNode;
 use crate::file::{ClientLibrary, ScenarioFile};
+use crate::kafka::accepted::Accepted;
 use crate::kafka::{
-    BROKER, CLIENTS, FACTOR, MIN_ISR, can_change_result, fixed_default, is_not_simulated,
-    is_setting_of,
+    BROKER, CLIENTS, FACTOR, LIBRDKAFKA, MIN_ISR, can_change_result, fixed_default,
+    is_not_simulated, is_setting_of,
 };
 use crate::text::diagnostic::LoadError;
 
@@ -75,7 +73,10 @@ pub(super) fn read(
             .collect_vec()
     });
 
+    let sections = parsed.iter().flat_map(|(sections, _)| sections);
     let mut collector = Collector {
+        image: Image::of_all(sections.flat_map(|section| &section.entries)),
+        is_librdkafka_file: false,
         scenario,
         profiles,
         node_files: Vec::new(),
@@ -96,6 +97,10 @@ pub(super) fn read(
 struct Collector<'a> {
     scenario: &'a ScenarioFile,
     profiles: &'a [Profile],
+    /// The Docker image that the variables of all files show.
+    image: Option<Image>,
+    /// Whether the current file is for librdkafka.
+    is_librdkafka_file: bool,
     node_files: Vec<NodeFile>,
     files: Files,
 }
@@ -103,18 +108,19 @@ struct Collector<'a> {
 impl Collector<'_> {
     fn add_file(&mut self, sections: Vec<Section>, file: &str) -> Result<(), LoadError> {
         let earlier_unused_count = self.files.account.unused.len();
-        let mut used = 0;
+        self.files.account.is_file_used = false;
+        self.is_librdkafka_file = false;
         let has_known_setting = sections.iter().any(|section| {
             let is_for_connect = ConnectPart::of(&section.entries, self.scenario).is_some();
             section.dump.is_some() || is_for_connect || section.entries.iter().any(is_known_entry)
         });
         for mut section in sections {
-            used += match section.dump.clone() {
+            match section.dump.clone() {
                 Some(dump) => self.add_dump(&mut section, &dump, file)?,
                 None => self.add_written(&mut section, file)?,
-            };
+            }
         }
-        if used > 0 {
+        if self.files.account.is_file_used {
             return Ok(());
         }
 
@@ -128,54 +134,41 @@ impl Collector<'_> {
                 If a command has written the file, check the names in that command".into(),
         };
         let help = spelling_help(unused).unwrap_or(other_help);
-        let message = "has no setting that isrlab uses";
-        Err(LoadError::in_file(file, message, Some(help)))
+        Err(error_at(file, "has no setting that isrlab uses", &help))
     }
 
     /// Adds the settings of a properties file.
-    fn add_written(&mut self, section: &mut Section, file: &str) -> Result<usize, LoadError> {
+    fn add_written(&mut self, section: &mut Section, file: &str) -> Result<(), LoadError> {
         let entries = &mut section.entries;
-        let has_release = self.files.cluster.take_release(entries, file);
-        check_one_spelling(entries, file)?;
-        self.remove_rarer_prefix(entries, file);
+        self.files.account.is_file_used |= self.files.cluster.take_release(entries, file);
         for entry in ambiguous_entries(entries, self.scenario) {
             self.add_ambiguous(entry, file);
         }
 
         let is_broker = entries
             .iter()
-            .any(|entry| BROKER_MARKS.contains(&setting_name(&entry.name).as_str()));
-        let used = match ConnectPart::of(entries, self.scenario).filter(|_| !is_broker) {
-            Some(part) => {
-                let (clients, account) = (&mut self.files.clients, &mut self.files.account);
-                mirror::add_connect(clients, account, part, entries, file, self.scenario)?
-            }
-            None if is_topic_file(entries) => return Err(topic_error(file)),
-            None => {
-                // This comes first, because the translation of a librdkafka name can add a prefix.
-                self.remove_prefixed(entries, file);
-                self.translate_names(entries, is_broker, file);
-                let owners = file_owners(entries);
-                self.add_entries(section, &owners, file)?
-            }
-        };
-        Ok(used + usize::from(has_release))
-    }
-
-    /// Removes the variables that the container probably ignores, and reports those that matter.
-    fn remove_rarer_prefix(&mut self, entries: &mut Vec<Entry>, file: &str) {
-        for ignored in with_rarer_prefix(entries) {
-            entries.retain(|entry| entry.line != ignored.line);
-            let name = setting_name(&ignored.name);
-            if can_change_result(&name) {
-                self.files.account.note_unused(
-                    &name,
-                    &ignored.place(file),
-                    UnusedReason::RarerPrefix,
-                );
-            }
-            self.files.account.not_applicable.insert(name);
+            .any(|entry| BROKER_MARKS.contains(&&*setting_name(&entry.name)));
+        if let Some(part) = ConnectPart::of(entries, self.scenario).filter(|_| !is_broker) {
+            let (clients, account) = (&mut self.files.clients, &mut self.files.account);
+            return mirror::add_connect(clients, account, part, entries, file, self.scenario);
         }
+        if is_topic_file(entries) {
+            return Err(topic_error(file));
+        }
+
+        // This comes first, because the translation of a librdkafka name can add a prefix.
+        self.remove_prefixed(entries, file);
+        variables::translate(entries, self.image, file, &mut self.files.account);
+        let is_expected = self.has_only_librdkafka();
+        self.is_librdkafka_file = !is_broker && librdkafka::fits(entries, is_expected);
+        if self.is_librdkafka_file && librdkafka::translate(entries, file)? && !is_expected {
+            self.files.clients.librdkafka_file = Some(file.to_owned());
+            let reading =
+                format!("{file}: the names are librdkafka's, so its producer is simulated");
+            self.files.account.readings.push(reading);
+        }
+        let owners = file_owners(entries);
+        self.add_entries(section, &owners, file)
     }
 
     /// Removes and reports a setting such as `producer.acks`, if the other settings show that a client reads the file.
@@ -192,12 +185,9 @@ impl Collector<'_> {
                 && !readers.is_empty()
                 && owners != [BROKER]
         };
+        let account = &mut self.files.account;
         for entry in entries.extract_if(.., has_own_prefix) {
-            self.files.account.note_unused(
-                &entry.name,
-                &entry.place(file),
-                UnusedReason::ClientPrefix,
-            );
+            account.note_unused(&entry.name, &entry.place(file), UnusedReason::ClientPrefix);
         }
     }
 
@@ -213,14 +203,11 @@ impl Collector<'_> {
         });
 
         let unused = UnusedSetting::new(name, &place, UnusedReason::AmbiguousFile);
-        self.files
-            .account
+        let account = &mut self.files.account;
+        account
             .warnings
             .push(format!("{place}: {name}: {}", unused.reason));
-        self.files
-            .account
-            .misplaced
-            .push((unused, layers.collect()));
+        account.misplaced.push((unused, layers.collect()));
     }
 
     /// Adds the settings that Kafka has printed for one node or client.
@@ -229,7 +216,7 @@ impl Collector<'_> {
         section: &mut Section,
         dump: &Dump,
         file: &str,
-    ) -> Result<usize, LoadError> {
+    ) -> Result<(), LoadError> {
         if is_topic_file(&section.entries) {
             return Err(topic_error(file));
         }
@@ -251,7 +238,7 @@ impl Collector<'_> {
             }
         }
         if !has_owner {
-            return Ok(0);
+            return Ok(());
         }
 
         for entry in &dump.hidden {
@@ -295,8 +282,8 @@ impl Collector<'_> {
         }
 
         // An empty list of dynamic settings says something too.
-        let used = self.add_entries(section, &[owner], file)?;
-        Ok(used + usize::from(dump.kind != DumpKind::Logged))
+        self.files.account.is_file_used |= dump.kind != DumpKind::Logged;
+        self.add_entries(section, &[owner], file)
     }
 
     /// Records the Kafka release that a dump shows. A node's release is compared with the simulated version, and a Java
@@ -328,42 +315,20 @@ impl Collector<'_> {
             && is_java
         {
             let place = format!("{file}:{line}");
-            self.files
-                .account
+            let Files {
+                clients, account, ..
+            } = &mut self.files;
+            account
                 .readings
                 .push(format!("{place}: client {release} is simulated"));
-            let earlier = self
-                .files
-                .clients
-                .releases
-                .insert(owner, (release, place.clone()));
+            let earlier = clients.releases.insert(owner, (release, place.clone()));
             if let Some((other, other_place)) = earlier.filter(|(other, _)| *other != release) {
                 let message = format!("names client {release}, and {other_place} names {other}");
-                let help =
-                    "all clients of one kind share their version; pass one of the logs".to_owned();
-                return Err(LoadError::in_file(&place, message, Some(help)));
+                let help = "all clients of one kind share their version; pass one of the logs";
+                return Err(error_at(&place, &message, help));
             }
         }
         Ok(())
-    }
-
-    /// Converts environment variables such as `KAFKA_NODE_ID`, and librdkafka's names, to the setting names of brokers
-    /// and Java clients.
-    fn translate_names(&mut self, entries: &mut [Entry], is_broker: bool, file: &str) {
-        for entry in entries.iter_mut() {
-            entry.name = setting_name(&entry.name);
-        }
-        if is_broker {
-            return;
-        }
-
-        let is_librdkafka_producer = librdkafka::translate(entries);
-        if is_librdkafka_producer {
-            self.files.clients.librdkafka_file = Some(file.to_owned());
-            self.files.account.readings.push(format!(
-                "{file}: the names are librdkafka's, so its producer is simulated"
-            ));
-        }
     }
 
     /// Adds the settings of one node or application. `owners` says whose file it is: a broker's, a producer's, a
@@ -373,7 +338,7 @@ impl Collector<'_> {
         section: &Section,
         owners: &[&str],
         file: &str,
-    ) -> Result<usize, LoadError> {
+    ) -> Result<(), LoadError> {
         // If a name appears twice, the last value wins, as in Kafka.
         let entries = &section.entries;
         let last: BTreeMap<_, _> = entries
@@ -381,7 +346,6 @@ impl Collector<'_> {
             .map(|entry| (entry.name.as_str(), entry))
             .collect();
 
-        let mut used = 0;
         let mut node = NodeFile::new(section, file)?;
         for entry in entries {
             let winner = last[entry.name.as_str()];
@@ -396,7 +360,7 @@ impl Collector<'_> {
                     name,
                     ..entry.clone()
                 };
-                used += self.add_known(&entry, owners, &mut node, file)?;
+                self.add_known(&entry, owners, &mut node, file)?;
             } else {
                 self.files
                     .account
@@ -409,7 +373,7 @@ impl Collector<'_> {
             if section.dump.is_none() {
                 self.files.clients.add_file(format!("{client}."), file);
             }
-            used += table_names(self.scenario, client).len().min(1);
+            self.files.account.is_file_used |= !table_names(self.scenario, client).is_empty();
         }
 
         // A file with only names such as `producer.acks` describes no node.
@@ -418,7 +382,7 @@ impl Collector<'_> {
             .any(|name| is_node_setting(without_listener(name)));
         if owners == [BROKER] && (has_node_setting || entries.is_empty()) {
             let has_protocol = self.files.cluster.add_protocol(section, file);
-            used += usize::from(has_protocol || node.places_node());
+            self.files.account.is_file_used |= has_protocol || node.places_node();
             self.node_files.push(node);
         } else {
             // Kafka ignores a setting of groups or a feature level in a client's file too.
@@ -426,7 +390,7 @@ impl Collector<'_> {
                 self.files.account.add_ignored(&value, self.scenario);
             }
         }
-        Ok(used)
+        Ok(())
     }
 
     /// Adds a known setting for each of its owners. A value for the brokers goes to `node`.
@@ -436,57 +400,55 @@ impl Collector<'_> {
         file_owners: &[&str],
         node: &mut NodeFile,
         file: &str,
-    ) -> Result<usize, LoadError> {
+    ) -> Result<(), LoadError> {
         let place = entry.place(file);
         let (owners, name) = owners_and_name(entry, file_owners, self.scenario);
         if owners.is_empty() {
-            self.files.account.not_applicable.insert(entry.name.clone());
-            return Ok(self
-                .files
-                .account
-                .add_misplaced(entry, &place, self.scenario));
+            let account = &mut self.files.account;
+            account.not_applicable.insert(entry.name.clone());
+            account.add_misplaced(entry, &place, self.scenario);
+            return Ok(());
         }
 
-        let mut used = 0;
+        let is_written = entry.source == Source::Written;
         let mut is_simulated = false;
         for owner in owners {
             let is_for_nodes = owner == BROKER && is_node_setting(name);
-            if owner != BROKER && entry.source == Source::Written {
+            if owner != BROKER && is_written {
                 self.files.clients.add_file(format!("{owner}."), file);
             }
 
-            if let Some(value) = self.simulated_value(owner, name, entry, file)? {
-                self.files.account.simulated.insert(value.name.clone());
+            let value = self.simulated_value(owner, name, entry, file)?;
+            let default = self.default_of(owner, name);
+            let Files {
+                clients, account, ..
+            } = &mut self.files;
+            if let Some(value) = value {
                 if is_for_nodes {
                     node.values.push(value);
                 } else {
-                    self.files.clients.values.push((DEFAULT_RANK, value));
+                    clients.values.push((DEFAULT_RANK, value));
                 }
-                if owner != BROKER && name == entry.name && entry.source == Source::Written {
-                    self.files.clients.unprefixed.insert(place.clone());
+                if owner != BROKER && name == entry.name && is_written {
+                    clients.unprefixed.insert(place.clone());
                 }
                 is_simulated = true;
-                used += 1;
-            } else if is_for_nodes && fixed_default(BROKER, name).is_some() {
+            } else if is_for_nodes && default.is_some() {
                 node.values.push(Value::of(entry, file));
-                used += 1;
+                account.is_file_used = true;
             } else if !entry.is_default {
-                let default = self.default_of(owner, name);
-                used +=
-                    self.files
-                        .account
-                        .check_default(owner, name, &entry.value, default, &place);
+                account.check_default(owner, name, &entry.value, default, &place);
             }
         }
         if !is_simulated {
             self.files.account.not_simulated.insert(name.to_owned());
         }
-        Ok(used)
+        Ok(())
     }
 
-    /// Returns the checked value of an entry, if the simulation has its setting `name` for this `owner`.
+    /// Checks the value of an entry, and returns it if the simulation has its setting `name` for this `owner`.
     fn simulated_value(
-        &self,
+        &mut self,
         owner: &str,
         name: &str,
         entry: &Entry,
@@ -502,47 +464,46 @@ impl Collector<'_> {
             FACTOR => SchemaNode::section(section).key(MIN_ISR),
             _ => SchemaNode::section(section).key(name),
         };
-        let key = format!("{section}.{name}");
-        schema
-            .map(|schema| Value::checked(&key, schema, entry, file))
-            .transpose()
+
+        // A dump shows what some version has accepted. `librdkafka::translate` has checked its own values.
+        let is_written = entry.source == Source::Written;
+        if (is_written || schema.is_some()) && !self.is_librdkafka_file {
+            entry.check(owner, name, file)?;
+        }
+        let is_kafka_4 = |profile: &Profile| profile.version >= Some(KafkaVersion::new(4, 0));
+        if is_written && self.profiles.iter().any(is_kafka_4) {
+            entry.check(&format!("{owner}-4"), name, file)?;
+        }
+
+        let Some(schema) = schema else {
+            return Ok(None);
+        };
+        let (key, accepted) = (format!("{section}.{name}"), Accepted::of(owner, name));
+        self.files
+            .account
+            .simulate(&key, schema, accepted, entry, file)
     }
 
     /// Returns the [`fixed_default`] of a broker or client setting. A producer's default depends on whether it uses the
     /// Java client or librdkafka.
     fn default_of(&self, owner: &str, name: &str) -> Option<&'static str> {
-        if owner == "producer"
-            && self.is_librdkafka()
-            && let Some(default) = fixed_default("librdkafka", name)
-        {
-            return Some(default);
-        }
-        fixed_default(owner, name)
+        let is_librdkafka = owner == "producer" && self.is_librdkafka();
+        let of_librdkafka = fixed_default(LIBRDKAFKA, name).filter(|_| is_librdkafka);
+        of_librdkafka.or(fixed_default(owner, name))
     }
 
-    /// Whether all producers use librdkafka.
+    /// Whether all producers use librdkafka, by the scenario or by a file.
     fn is_librdkafka(&self) -> bool {
-        self.files.clients.librdkafka_file.is_some()
-            || self
-                .scenario
-                .producers
-                .iter()
-                .map(|producer| producer.client_library)
-                .all(|library| library == Some(ClientLibrary::Librdkafka))
+        self.files.clients.librdkafka_file.is_some() || self.has_only_librdkafka()
     }
-}
 
-/// Refuses a file with both properties and `KAFKA_*` variables. Kafka or its container ignores one of the two.
-fn check_one_spelling(entries: &[Entry], file: &str) -> Result<(), LoadError> {
-    let known = entries.iter().filter(|entry| is_known_entry(entry));
-    let is_variable = |entry: &Entry| entry.name.starts_with("KAFKA_");
-    let mut spellings = known.dedup_by(|first, second| is_variable(first) == is_variable(second));
-    let Some(entry) = spellings.nth(1) else {
-        return Ok(());
-    };
-
-    let message = "mixes properties and KAFKA_* variables in one file";
-    let help = "Kafka reads only properties there, and a container only variables; keep one form"
-        .to_owned();
-    Err(LoadError::in_file(&entry.place(file), message, Some(help)))
+    /// Whether the scenario has producers, and gives librdkafka to all of them.
+    fn has_only_librdkafka(&self) -> bool {
+        let libraries = self
+            .scenario
+            .producers
+            .iter()
+            .map(|table| table.client_library);
+        libraries.dedup().eq([Some(ClientLibrary::Librdkafka)])
+    }
 }

@@ -12,7 +12,7 @@ use itertools::Itertools;
 use super::account::Account;
 use super::clients::Clients;
 use super::defaults::broker_defaults;
-use super::java::Source;
+use super::entry::Source;
 use super::nodes::{Node, Nodes, Roles};
 use super::value::Value;
 use crate::kafka::{BROKER, FACTOR, MIN_ISR, Readers, fixed_default};

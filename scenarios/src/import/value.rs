@@ -2,7 +2,7 @@
 
 use isrlab_sim::engine::SimDuration;
 
-use super::java::{Entry, Source};
+use super::entry::{Entry, Source, error_at};
 use super::names::table_names;
 use crate::file::schema::SchemaNode;
 use crate::file::{ScenarioFile, parse_size};
@@ -36,25 +36,6 @@ impl Value {
         }
     }
 
-    /// Returns the normalised value of an entry of `file`, for a `key` such as `settings.num.io.threads`.
-    ///
-    /// # Errors
-    /// If `schema`, which is that of the key, does not accept the value.
-    pub(super) fn checked(
-        key: &str,
-        schema: SchemaNode,
-        entry: &Entry,
-        file: &str,
-    ) -> Result<Self, LoadError> {
-        let text = plain_value(key, &entry.value, schema)
-            .ok_or_else(|| invalid_value(&entry.place(file), key, &entry.value, schema))?;
-        Ok(Value {
-            name: key.trim_start_matches("settings.").to_owned(),
-            text,
-            ..Value::of(entry, file)
-        })
-    }
-
     /// Returns the value of a setting that `file` lacks.
     pub(super) fn absent(name: &str, file: &str) -> Self {
         Value {
@@ -77,11 +58,7 @@ impl Value {
             text => text,
         });
         let message = format!("{} is {own}, and {other} in {}", self.name, earlier.place);
-        Err(LoadError::in_file(
-            &self.place,
-            message,
-            Some(help.to_owned()),
-        ))
+        Err(error_at(&self.place, &message, help))
     }
 }
 
@@ -110,7 +87,7 @@ pub(super) fn layers_for(
     }
 }
 
-/// Normalises a value for use in an override; `None` unless it is an integer or a word that the key accepts.
+/// Normalises a value for use in an override; `None` unless it is an integer or a word that a scenario accepts.
 ///
 /// Kafka accepts no units (`ConfigDef.parseType`), so a unit is allowed only for isrlab's own keys.
 pub(super) fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<String> {
@@ -132,7 +109,10 @@ pub(super) fn plain_value(key: &str, value: &str, schema: SchemaNode) -> Option<
 
     let size = value.strip_suffix("/s").unwrap_or(value);
     let has_unit = value.parse::<SimDuration>().is_ok() || parse_size(size).is_ok();
-    let number = value.parse::<i64>().ok().map(|number| number.to_string());
+    let [min, max] = ["minimum", "maximum"].map(|limit| schema.get(limit).as_i64());
+    let range = min.unwrap_or(i64::MIN)..=max.unwrap_or(i64::MAX);
+    let number = value.parse().ok().filter(|number| range.contains(number));
+    let number = number.map(|number| number.to_string());
     number.or((has_unit && is_own_key(key)).then(|| value.to_owned()))
 }
 
@@ -142,17 +122,13 @@ fn is_own_key(key: &str) -> bool {
         .is_some_and(|name| !is_setting(name))
 }
 
-/// Returns the error for a value that [`plain_value`] refuses. It does not quote the value, which may be a secret.
-fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> LoadError {
-    let help = "replace its placeholder with the value";
-    let help = (value.is_empty() || value.contains(['$', '{'])).then(|| help.to_owned());
-    let mut error = LoadError::in_file(place, "has a value that is not accepted", help);
-    error.0.key = key.to_owned();
-    let is_word = schema.has_type("boolean") || !schema.choices().is_empty();
-    error.0.accepted = Some(if is_word || is_own_key(key) {
-        schema.accepts()
-    } else {
-        "an integer without a unit, as in Kafka".to_owned()
-    });
-    error
+/// Describes the values that [`plain_value`] accepts.
+pub(super) fn plain_values(key: &str, schema: SchemaNode) -> String {
+    match schema.get("minimum").as_i64() {
+        Some(min) if !is_own_key(key) => {
+            let max = schema.get("maximum").as_i64().unwrap_or(i64::MAX);
+            format!("an integer from {min} to {max} without a unit")
+        }
+        _ => schema.accepts(),
+    }
 }

@@ -4,6 +4,7 @@
 //! `broker`. A *fixed* setting could change a result but is not simulated, so a user's value is only compared with
 //! its default.
 
+pub(crate) mod accepted;
 pub(crate) mod safeguard;
 pub(crate) mod versions;
 
@@ -16,13 +17,16 @@ pub(crate) const BROKER: &str = "broker";
 pub(crate) const TOPIC: &str = "topic";
 pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
+/// The client library in C. It is an owner too.
+pub(crate) const LIBRDKAFKA: &str = "librdkafka";
+
 pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 pub(crate) const FACTOR: &str = "default.replication.factor";
 pub(crate) const PROTOCOL: &str = "inter.broker.protocol.version";
 pub(crate) const ELR: &str = "eligible.leader.replicas.version";
 
 /// The settings that give a node its id, its roles and its controllers.
-pub(crate) const LAYOUT_SETTINGS: [&str; 6] = [
+const LAYOUT_SETTINGS: [&str; 6] = [
     "broker.id",
     "controller.quorum.bootstrap.servers",
     "controller.quorum.voters",
@@ -117,6 +121,13 @@ pub(crate) fn is_connect_setting(name: &str) -> bool {
     lines
         .flat_map(|line| line.split(' '))
         .any(|known| known == name)
+}
+
+/// Returns the setting that Bitnami's image makes of a variable without `CFG_`, given as `node.id` for `KAFKA_NODE_ID`.
+pub(crate) fn bitnami_alias(name: &str) -> Option<&'static str> {
+    static ALIASES: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("bitnami_aliases.txt")));
+    let (&name, header) = ALIASES.get_key_value(name)?;
+    Some(if header[0] == "same" { name } else { header[0] })
 }
 
 /// Whether `owner`, a section of `kafka_settings.txt`, has a setting of this name.

@@ -101,7 +101,7 @@ fn a_prefix_without_effect_is_reported() {
         ("A->B.max.tasks", "tasks.max"),
     ] {
         let text = format!(
-            "{FLOWS}tasks.max=2\nreplication.factor=3\nA.ssl.key.password=hunter2\nhunter2\n{name}=9"
+            "{FLOWS}tasks.max=2\nreplication.factor=1\nA.ssl.key.password=hunter2\nhunter2\n{name}=9"
         );
         assert_eq!(
             check(&[&text], "mirror.A", "tasks.max=2"),

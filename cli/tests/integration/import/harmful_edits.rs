@@ -124,27 +124,6 @@ fn a_file_describes_one_node() {
 }
 
 #[test]
-fn the_rarer_prefix_of_variables_is_unused() {
-    let bitnami = "KAFKA_BROKER_ID=1 KAFKA_LISTENERS=a KAFKA_CFG_MIN_INSYNC_REPLICAS=2";
-    replay(MIN_2, &[bitnami], "").code(0);
-    replay(
-        MIN_2,
-        &[&format!("{bitnami} KAFKA_MIN_INSYNC_REPLICAS=2")],
-        "",
-    )
-    .code(0);
-
-    for others in [
-        "KAFKA_LOG_DIRS=a",
-        "KAFKA_LOG_DIRS=a KAFKA_NUM_PARTITIONS=3",
-    ] {
-        replay("", &[&format!("{bitnami} {others}")], "")
-            .code(3)
-            .out_has("an image reads only one kind");
-    }
-}
-
-#[test]
 fn a_node_or_a_client_has_files_or_a_log() {
     let broker = include_str!("../../inputs/broker-4.4.0.log");
     let producer = include_str!("../../inputs/producer-4.4.0.log");

@@ -159,7 +159,7 @@ fn every_command_checks_the_properties() {
             lab.run_line(&format!("isrlab {command} --properties {files}"))
                 .code(2)
         };
-        run("one").err_has("one:1: settings.min.insync.replicas");
+        run("one").err_has("one:1: min.insync.replicas");
         run("two --properties three").err_has("and 2 in two:1");
         run("missing").err_has("does not exist");
     }

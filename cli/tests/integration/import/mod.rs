@@ -6,5 +6,6 @@ mod inputs;
 mod logs;
 mod overrides;
 mod public_files;
+mod saved_files;
 mod settings;
 mod users_file;

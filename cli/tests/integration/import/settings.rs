@@ -199,7 +199,7 @@ fn a_value_out_of_range_has_its_file_and_line() {
     lab.write("file", "node.id=1\nmin.insync.replicas=0");
     replay(&lab, "file")
         .code(2)
-        .err_has("file:2: settings.min.insync.replicas: is 0");
+        .err_has("file:2: min.insync.replicas: has a value that is not accepted");
 }
 
 #[test]
@@ -212,7 +212,10 @@ fn useless_files_are_refused() {
             "min.insync.replicas: ${N}".into(),
             "replace its placeholder",
         ),
-        ("0 = KAFKA_MIN_INSYNC_REPLICAS=2".into(), "has no setting"),
+        (
+            "0 = KAFKA_MIN_INSYNC_REPLICAS=2".into(),
+            "does not start the line",
+        ),
         ("#".repeat(5_000_000), "is larger than"),
     ] {
         lab.write("file", text);
@@ -625,9 +628,6 @@ fn the_utf_16_of_windows_powershell_is_read_or_named() {
             .flat_map(u16::to_le_bytes)
             .collect()
     };
-    lab.write("file", utf_16("min.insync.replicas=2"));
-    assert_eq!(applied(&lab, "file"), "min.insync.replicas=2");
-
     lab.write("rule.toml", utf_16("leaves = 'lag > 5'"));
     lab.run_line("isrlab validate rule.toml")
         .code(0)

@@ -1,7 +1,7 @@
 //! Parses the output of `kafka-configs --describe --entity-type brokers`.
 
 use super::{Dump, DumpKind, Refusal, Section, is_name};
-use crate::import::java::{Entry, Source};
+use crate::import::entry::{Entry, Source};
 use crate::kafka::{BROKER, is_setting};
 
 /// The first words of each heading. Old versions print only `Configs`.
@@ -31,6 +31,9 @@ pub(super) fn sections(text: &str, has_log: bool) -> Result<Vec<Section>, Refusa
     let mut last_heading = 1;
     let mut property = None;
     for (number, line) in (1..).zip(text.lines()) {
+        if line.trim_start().starts_with(['#', '!']) {
+            continue;
+        }
         if let Some((kind, entity)) = heading(line) {
             if empty_heading.is_some() {
                 break;
@@ -91,10 +94,10 @@ fn is_cut_off(section: &Section) -> bool {
 
 /// Parses a heading such as `All configs for broker 1 are:`. Its *entity* is `broker 1`.
 fn heading(line: &str) -> Option<(DumpKind, &str)> {
-    let &(start, kind) = HEADINGS.iter().find(|(start, _)| line.starts_with(start))?;
-    let (entity, _) = line[start.len()..]
-        .strip_prefix(" for ")?
-        .split_once(" are")?;
+    // A log collector or an indent may precede it.
+    let (start, rest) = line.split_once(" for ")?;
+    let &(_, kind) = HEADINGS.iter().find(|(words, _)| start.ends_with(words))?;
+    let (entity, _) = rest.split_once(" are")?;
     Some((kind, entity))
 }
 
@@ -122,7 +125,9 @@ impl<'a> DescribedSetting<'a> {
         let (start, synonyms) = line.trim().split_once(" synonyms={")?;
         let (setting, sensitive) = start.rsplit_once(" sensitive=")?;
         let (name, value) = setting.split_once('=')?;
-        is_name(name).then_some(DescribedSetting {
+        let name = name.rsplit([' ', '\t']).next()?;
+        // A terminal may have wrapped the line, and cut off the source of the value.
+        (is_name(name) && synonyms.contains('}')).then_some(DescribedSetting {
             name,
             value,
             is_sensitive: sensitive != "false",

@@ -9,7 +9,7 @@ use isrlab_protocol::profile::KafkaVersion;
 use itertools::Itertools;
 
 use super::{Dump, LoggedElr, Refusal, Section, is_name};
-use crate::import::java::{Entry, Source};
+use crate::import::entry::{Entry, Source};
 use crate::kafka::{BROKER, ELR, is_setting};
 
 /// The classes that log the settings of an owner. Other classes log blocks too, such as `AdminClientConfig`.

@@ -17,7 +17,7 @@
 mod described;
 mod logged;
 
-use super::java::Entry;
+use super::entry::Entry;
 
 /// The settings of one broker or client in a file.
 #[derive(Clone, Default)]
@@ -74,20 +74,21 @@ pub(super) enum LoggedElr {
 }
 
 /// The reason why a dump is refused, with the number of a line.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(super) enum Refusal {
-    /// The output of `kafka-configs` is about a topic.
+    #[error("looks like the settings of a topic")]
     AboutTopic,
-    /// It is about a user, a client, a group or a logger.
+    #[error("describes no brokers")]
     AboutOthers(usize),
-    /// It has a setting in another form, such as the form of `kafka-configs --zookeeper`.
+    #[error("has a setting in a form that isrlab does not read")]
     OtherForm(usize),
-    /// The heading `All configs` has no settings.
+    #[error("has no settings below it, but a broker has hundreds")]
     Empty(usize),
-    /// A logged block, or the list of all settings, ends before the last setting that isrlab needs.
+    #[error("starts a block of settings that is cut off, or that another block interrupts")]
     CutOff(usize),
-    /// A logged block has two values for a setting.
+    #[error("gives a second value to a setting, so the blocks of two logs are mixed")]
     Interleaved(usize),
-    /// A logged setting follows the end of a block.
+    #[error("is part of a block that lacks its heading, or that is mixed with another block")]
     OutsideBlock(usize),
 }
 
