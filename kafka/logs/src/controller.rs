@@ -33,13 +33,17 @@ pub struct BulkChange {
     pub partitions: u32,
 }
 
-/// Returns the gaps in order of their start. `entries` are in order of time.
-pub(super) fn gaps(entries: &[Entry]) -> Vec<ControllerGap> {
+/// Returns the gaps in order of their start. `entries` are in order of time. `known_leader` returns the voter and
+/// its leader for the events that start or end a gap.
+pub(super) fn gaps(
+    entries: &[Entry],
+    known_leader: fn(&LogEvent) -> Option<(i32, i32)>,
+) -> Vec<ControllerGap> {
     let mut gaps = Vec::new();
     // For each voter that is in a gap now, the index of that gap.
     let mut open = HashMap::new();
     for entry in entries {
-        let LogEvent::QuorumLeader(voter, leader) = entry.event else {
+        let Some((voter, leader)) = known_leader(&entry.event) else {
             continue;
         };
 

@@ -260,6 +260,8 @@ pub struct LoggedHistory {
     pub versions: BTreeSet<String>,
     /// The periods in which a KRaft voter knew no active controller.
     pub controller_gaps: Vec<ControllerGap>,
+    /// The periods from the resignation of the quorum's leader until that node knew the next leader.
+    pub resignations: Vec<ControllerGap>,
     /// The controller's lines that give only the number of partitions that an operation changed. The same changes may
     /// also be listed in `changes` and `elections`.
     pub bulk_changes: Vec<BulkChange>,
@@ -448,7 +450,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
     let mut open = HashMap::new();
     // The ISR that each leader last failed to write. A retry with the same ISR usually fails again.
     let mut refused = HashMap::new();
-    // For each file, the index of its last removal.
+    // For each process, the index of its last removal.
     let mut last_removals = HashMap::new();
     // For each removal that repeats the leader's previous proposal, the index of that proposal.
     let mut previous_attempts = HashMap::new();
@@ -476,7 +478,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
                 }
 
                 if proposal.to.len() < proposal.from.len() {
-                    last_removals.insert(entry.file, index);
+                    last_removals.insert(entry.process, index);
                     if let Some((earlier, proposed)) = previous
                         && proposed == &proposal.to
                         && is_same_event(earlier, index)
@@ -487,7 +489,7 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
             }
             LogEvent::IsrCheckFailed => {
                 // The check writes one removal after another, and stops at the exception.
-                if let Some(removal) = last_removals.remove(&entry.file)
+                if let Some(removal) = last_removals.remove(&entry.process)
                     && is_same_event(removal, index)
                 {
                     doubt_write(&mut outcomes, removal);
@@ -548,6 +550,8 @@ struct BrokerLines<'a> {
     last: HashMap<i32, (&'a Entry, BrokerChangeKind)>,
     /// The time at which the broker was last fenced or shut down; `None` if that line has no time.
     down_ms: HashMap<i32, Option<i64>>,
+    /// The last second in which the broker entered each state.
+    seconds: BTreeMap<(i32, BrokerChangeKind), i64>,
 }
 
 impl<'a> BrokerLines<'a> {
@@ -562,6 +566,14 @@ impl<'a> BrokerLines<'a> {
 
         if matches!(kind, Fenced | Halted | ShuttingDown | StartFailed | Stopped) {
             self.down_ms.insert(broker, entry.time());
+        }
+
+        // With whole seconds, the lines in between do not show that an event happened twice.
+        let second = entry.time_ms / 1_000;
+        if self.seconds.insert((broker, kind), second) == Some(second)
+            && (entry.is_whole_second || self.last[&broker].0.is_whole_second)
+        {
+            return None;
         }
 
         // The controller and the broker both log an event. A shutdown has several lines.
@@ -589,7 +601,14 @@ impl LoggedHistory {
         let entries = &input.entries;
         let outcomes = outcomes(entries);
         let mut history = LoggedHistory {
-            controller_gaps: controller::gaps(entries),
+            controller_gaps: controller::gaps(entries, |event| match *event {
+                LogEvent::QuorumLeader(voter, leader) => Some((voter, leader)),
+                _ => None,
+            }),
+            resignations: controller::gaps(entries, |event| match *event {
+                LogEvent::RaftLeader(node, leader) => Some((node, leader)),
+                _ => None,
+            }),
             ..LoggedHistory::default()
         };
         let mut broker_lines = BrokerLines::default();
@@ -620,7 +639,7 @@ impl LoggedHistory {
                     history.brokers.extend(change);
                 }
                 &LogEvent::Writer(kind) => {
-                    let change = match input.only_writer(entry.file) {
+                    let change = match input.only_writer(entry) {
                         Some(broker) => broker_lines.add(broker, kind, entry),
                         None => Some(LoggedBrokerChange {
                             time_ms: entry.time(),
@@ -658,7 +677,8 @@ impl LoggedHistory {
                 LogEvent::Refusal(..)
                 | LogEvent::IsrCheckFailed
                 | LogEvent::Truncation(..)
-                | LogEvent::QuorumLeader(..) => {}
+                | LogEvent::QuorumLeader(..)
+                | LogEvent::RaftLeader(..) => {}
             }
         }
 

@@ -1,29 +1,31 @@
 //! Reads log files line by line, and keeps their events and warnings.
 //!
-//! The input is rarely a clean `server.log`, so the reader takes three steps:
+//! The input is rarely a clean `server.log`. After [`unwrap_lines`], the reader takes three steps:
 //!
 //! 1. It splits pasted text that has lost its line breaks into lines ([`split_joined`]).
 //! 2. It makes a [`Record`] of each line with an event or a warning, including the stack trace that follows.
 //! 3. It drops a line that another file already had. [`Key`] explains how such copies are recognised.
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, HashMap};
-use std::io::{self, BufRead, Read};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::io::{self, BufRead};
 use std::path::PathBuf;
+
+use itertools::Itertools;
 
 use super::Error;
 use super::line::{LogEvent, writer};
 use super::message::{Groups, LinePattern, hash};
 use super::pattern::{LEVELS, Matches};
-use super::scan::{Period, between, has_shape, parse_time};
+use super::scan::{Period, from_exception, has_shape, is_exception};
 use super::source::{log_files, open};
+use super::time::{Time, TimeProblem, parse_time};
+use super::unwrap::{Line, unwrap_lines};
 
 /// Longer lines are truncated. No relevant line has this many bytes.
 const LINE_MAX: usize = 64 * 1024;
-/// The maximum size in bytes of pasted log lines that have lost their line breaks. A longer paste is refused.
-const JOINED_MAX: usize = 8 * 1024 * 1024;
-/// A file with a longer line is refused. Rotation by `copytruncate` can leave a long run of zeros in a real log.
-const SKIPPED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
+/// The maximum number of processes that are told apart in a file. It bounds the memory use.
+const PROCESSES_MAX: usize = 10_000;
 /// The maximum number of events in all files together. It bounds the memory use.
 const ENTRIES_MAX: usize = 2_000_000;
 /// The maximum number of lines that are remembered to detect copies, which bounds the memory use. Beyond it, only lines
@@ -37,12 +39,18 @@ const TIME_SHAPE: &[u8] = b"[dddd-dd-dd dd:dd:dd,ddd] ";
 /// An event in a log line.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
-    /// The time of the line. A line without a timestamp gets the last earlier timestamp in its file, or 0.
+    /// The time of the line. A line without a timestamp gets the last earlier timestamp of its process, or 0.
     pub time_ms: i64,
     /// Whether `time_ms` is the line's own time.
     is_dated: bool,
+    /// Whether the line's time lacks a fraction of the second.
+    pub is_whole_second: bool,
+    /// The highest [`LogEvent::stage`] of the process in this whole second so far; 0 if the time has a fraction.
+    stage: u8,
+    /// An index into [`LogInput::processes`].
+    pub process: u32,
     /// An index into [`LogInput::files`].
-    pub file: usize,
+    file: usize,
     /// The number of the line in its file, from 1.
     line: u64,
     /// Identifies the wording of the line; see [`Matches::pattern`].
@@ -79,16 +87,54 @@ pub struct LogInput {
     pub lines_unrelated: u64,
     /// The number of lines that look like an event, but cannot be parsed.
     pub lines_not_understood: u64,
-    /// The number of lines that have an event, but no date and time.
+    /// The number of lines that are not text, or are JSON without a whole log record.
+    pub lines_unreadable: u64,
+    /// The file and the number of the first unreadable line, such as `server.log:12`.
+    pub first_unreadable: Option<String>,
+    /// The number of lines that have an event, but no date and time in an accepted form.
     pub lines_without_time: u64,
+    /// Each problem with the times, and the file and the number of the first line that has it.
+    pub time_problems: BTreeMap<TimeProblem, String>,
     /// The time that the logs cover; `None` if no line has a time.
     pub period: Option<Period>,
     /// All warnings, errors and malformed lines, and some notable lines of lower levels. The most serious come first.
     pub messages: Vec<LinePattern>,
     /// The events of all files, in order of time.
     pub(super) entries: Vec<Entry>,
-    /// For each file, the ids of the brokers that wrote it, according to prefixes such as `[Broker id=1]`.
-    writers: Vec<BTreeSet<i32>>,
+    /// The processes of one file after another.
+    processes: Vec<Process>,
+}
+
+/// The lines of a file that have the same [`Line::process`], or the whole file if no log collector names processes.
+#[derive(Debug, Default)]
+struct Process {
+    /// An index into [`LogInput::files`].
+    file: usize,
+    name: String,
+    /// The ids of the brokers that wrote the lines, according to prefixes such as `[Broker id=1]`.
+    writers: BTreeSet<i32>,
+    /// The last record. It stays open, because the next line may continue it.
+    open: Option<Box<Record>>,
+    /// The collector's time and the text of the last skipped line with a log level since the last record. Its time is
+    /// only parsed when needed.
+    skipped: [String; 2],
+    /// The last time that was parsed.
+    time: Option<Time>,
+    /// The last [`Entry::stage`].
+    stage: u8,
+    /// How often each hash of a line or of its content has occurred at `time`. A broker can log the same warning twice
+    /// in a millisecond.
+    occurrences: HashMap<u64, u64>,
+}
+
+impl Process {
+    /// Whether two processes are different brokers. The ids in their lines decide, or else the collector's names.
+    fn is_other_broker(&self, other: &Process) -> bool {
+        if !self.writers.is_empty() && !other.writers.is_empty() {
+            return self.writers.is_disjoint(&other.writers);
+        }
+        !self.name.is_empty() && !other.name.is_empty() && self.name != other.name
+    }
 }
 
 impl LogInput {
@@ -102,10 +148,17 @@ impl LogInput {
             result.map_err(|source| Error::Read { path, source })?;
         }
 
-        reader
-            .input
-            .entries
-            .sort_by_key(|entry| (entry.time_ms, entry.file, entry.line));
+        let entries = &mut reader.input.entries;
+        entries.sort_by_key(|entry| (entry.time_ms, entry.stage, entry.file, entry.line));
+        let unordered = entries.iter().tuple_windows().find(|(first, second)| {
+            first.is_whole_second
+                && first.process != second.process
+                && first.time_ms / 1_000 == second.time_ms / 1_000
+        });
+        if let Some((&Entry { file, line, .. }, _)) = unordered {
+            reader.input.note(TimeProblem::WholeSeconds, file, line);
+        }
+
         Ok(LogInput {
             messages: reader.groups.sorted(),
             ..reader.input
@@ -121,58 +174,43 @@ impl LogInput {
         })
     }
 
-    /// Returns the broker that wrote a file; `None` unless the file's lines name exactly one broker as their writer.
-    pub(super) fn only_writer(&self, file: usize) -> Option<i32> {
-        let writers = &self.writers[file];
-        if writers.len() == 1 {
-            writers.first().copied()
-        } else {
-            None
+    /// Returns the broker that wrote an entry; `None` unless the lines of its process name exactly one writer.
+    pub(super) fn only_writer(&self, entry: &Entry) -> Option<i32> {
+        let writers = &self.processes[entry.process as usize].writers;
+        writers.iter().copied().exactly_one().ok()
+    }
+
+    fn location(&self, file: usize, line: u64) -> String {
+        format!("{}:{line}", self.files[file].display())
+    }
+
+    fn note(&mut self, problem: TimeProblem, file: usize, line: u64) {
+        if !self.time_problems.contains_key(&problem) {
+            self.time_problems
+                .insert(problem, self.location(file, line));
         }
     }
-}
-
-/// Reads the first [`JOINED_MAX`] bytes of a line, and skips the rest. Returns `false` at the end of the file.
-fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
-    line.clear();
-    file.take(JOINED_MAX as u64).read_until(b'\n', line)?;
-
-    // Cutting one long line is harmless, but cutting a paste of several lines would lose events.
-    if line.len() == JOINED_MAX && split_joined(line).count() > 2 {
-        return Err(io::Error::other(
-            "it has more than 8 MiB of log lines without a line break; pass the original file",
-        ));
-    }
-
-    if !line.ends_with(b"\n") {
-        let skipped_bytes = file.take(SKIPPED_BYTES_MAX).skip_until(b'\n')?;
-        if skipped_bytes as u64 == SKIPPED_BYTES_MAX {
-            return Err(io::Error::other(
-                "it has a line of more than 1 GiB, so it is not a log",
-            ));
-        }
-    }
-    Ok(!line.is_empty())
 }
 
 /// Splits a paste, which is log text that has lost its line breaks, at each timestamp in Kafka's default layout.
-fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let starts = memchr::memchr_iter(b'[', line).filter(|&at| has_shape(&line[at..], TIME_SHAPE));
+fn split_joined(line: &str) -> impl Iterator<Item = &str> {
+    let bytes = line.as_bytes();
+    let starts = memchr::memchr_iter(b'[', bytes).filter(|&at| has_shape(&bytes[at..], TIME_SHAPE));
     let ends = starts.enumerate().filter_map(|(index, at)| {
         let before = &line[..at];
-        // The text before the first timestamp is usually a log collector's prefix, so do not split there. But it is the
-        // rest of an earlier line if it ends with a logger name, as in `(kafka.Log) `, or has an event.
+        // The text before the first timestamp is usually an unknown prefix, so do not split there. But it is the rest
+        // of an earlier line if it ends with a logger name, as in `(kafka.Log) `, or has an event.
         let is_end = index > 0
-            || (at > 0 && (before.ends_with(b") ") || Matches::of(before).pattern.is_some()));
-        // A JSON record can repeat the log line in a second field, so do not split after a quote.
-        (is_end && !before.ends_with(b"\"")).then_some(at)
+            || (at > 0 && (before.ends_with(") ") || Matches::of(before).pattern.is_some()));
+        // A CSV export can repeat the log line in a second field, so do not split after a quote.
+        (is_end && !before.ends_with('"')).then_some(at)
     });
 
     let mut start = 0;
     ends.chain([line.len()]).map(move |end| {
-        let part = &line[start..end.min(start + LINE_MAX)];
+        let part = &line[start..end];
         start = end;
-        part
+        &part[..part.floor_char_boundary(LINE_MAX)]
     })
 }
 
@@ -180,137 +218,72 @@ fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
 ///
 /// For example, `WARN No (k.Logger)a.BError Caused by: a.CError` is split after the `)` and before `Caused by`.
 /// A missing part is empty.
-fn split_exception(line: &[u8]) -> [&[u8]; 3] {
-    let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"._$".contains(byte);
+fn split_exception(line: &str) -> [&str; 3] {
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '$');
     let precedes_exception = |at: usize| {
-        let rest = line[at + 1..].trim_ascii_start();
-        let next_word = rest.split(|byte| !is_in_name(byte)).next();
-        next_word.is_some_and(|word| word.contains(&b'.') && is_exception(&unescaped(word)))
+        let mut words = line[at + 1..].trim_ascii_start().split(|c| !is_in_name(c));
+        words
+            .next()
+            .is_some_and(|word| word.contains('.') && is_exception(word))
     };
-    let ends_logger = |at: usize| line[..at].iter().rfind(|byte| !is_in_name(byte)) == Some(&b'(');
+    let ends_logger = |at: usize| line[..at].trim_end_matches(is_in_name).ends_with('(');
 
-    let logger_end =
-        memchr::memchr_iter(b')', line).find(|&at| precedes_exception(at) && ends_logger(at));
-    let start = match logger_end {
-        Some(at) if json_message(line).is_none() => at,
-        _ => return [line, &[], &[]],
+    let mut ends = memchr::memchr_iter(b')', line.as_bytes());
+    let Some(end) = ends.find(|&at| precedes_exception(at) && ends_logger(at)) else {
+        return [line, "", ""];
     };
-
-    let (line, trace) = line.split_at(start + 1);
-    let cause = memchr::memmem::rfind(trace, b"Caused by: ").unwrap_or(trace.len());
-    [line, &trace[..cause], &trace[cause..]]
+    let (line, trace) = line.split_at(end + 1);
+    let (exception, cause) = trace.split_at(trace.rfind("Caused by: ").unwrap_or(trace.len()));
+    [line, exception, cause]
 }
 
-/// Returns the message field of a JSON record, with its escapes. The record may have a prefix, or be cut off.
-fn json_message(line: &[u8]) -> Option<&[u8]> {
-    let (prefix, record) = line.split_at(memchr::memchr(b'{', line)?);
-    let fields = ["\"message\"", "\"log\"", "\"msg\"", "\"MESSAGE\""];
-    let value = fields.iter().find_map(|field| {
-        let rest = &record[memchr::memmem::find(record, field.as_bytes())? + field.len()..];
-        rest.trim_ascii_start()
-            .strip_prefix(b":")?
-            .trim_ascii_start()
-            .strip_prefix(b"\"")
-    })?;
+/// Returns the text after the level. `level` indexes [`LEVELS`].
+fn message(text: &str, level: Option<usize>) -> String {
+    let parts = level.and_then(|level| text.split_once(LEVELS[level]));
+    // The `ERROR` in a name such as `UNKNOWN_SERVER_ERROR` is not a log level.
+    let is_in_name = |last: char| last == '_' || last.is_ascii_uppercase();
+    let after_level = parts
+        .filter(|(before, _)| !before.ends_with(is_in_name))
+        .and_then(|(_, rest)| rest.strip_prefix(' '));
+    after_level.unwrap_or(text).trim().to_owned()
+}
 
-    // The value ends at the first quote that no backslash escapes.
-    let mut end = 0;
-    while end < value.len() && value[end] != b'"' {
-        end += if value[end] == b'\\' { 2 } else { 1 };
+/// Removes the backticks around names in pasted logs.
+fn without_backticks(line: &str) -> Cow<'_, str> {
+    if line.contains('`') {
+        line.replace('`', "").into()
+    } else {
+        line.into()
     }
-    let value = value.get(..end).unwrap_or(value);
-
-    // If a log level precedes the `{`, this is a plain line whose message merely contains JSON.
-    if Matches::of(prefix).level.is_some() {
-        return None;
-    }
-    Some(value.strip_suffix(b"\\n").unwrap_or(value))
-}
-
-/// Returns the text after the level, without the other fields of a JSON record. `level` indexes [`LEVELS`].
-fn message(line: &[u8], level: Option<usize>) -> String {
-    let text = unescaped(json_message(line).unwrap_or(line));
-    let after_level = level.and_then(|level| {
-        let (before, rest) = text.split_once(LEVELS[level])?;
-        // The `ERROR` in a name such as `UNKNOWN_SERVER_ERROR` is not a log level.
-        let is_in_name = before.ends_with(|last: char| last == '_' || last.is_ascii_uppercase());
-        if is_in_name {
-            None
-        } else {
-            rest.strip_prefix(' ')
-        }
-    });
-    after_level.unwrap_or(&text).trim().to_owned()
-}
-
-/// Returns the root cause of the exception in a JSON record, unless `message` already contains it.
-fn json_exception(text: &str, message: &str) -> Option<String> {
-    let cause = from_exception(text.rsplit("Caused by: ").next()?)?;
-    let cause = between(between(cause, "", "\"")?, "", "\\n")?;
-    (!message.contains(cause)).then(|| cause.to_owned())
-}
-
-/// Removes the backticks around names in pasted logs, and the escapes of quotes in JSON logs.
-fn unescaped(line: &[u8]) -> Cow<'_, str> {
-    match str::from_utf8(line) {
-        Ok(text) if memchr::memchr2(b'`', b'\\', line).is_none() => text.into(),
-        _ => String::from_utf8_lossy(line)
-            .replace('`', "")
-            .replace("\\\"", "\"")
-            .into(),
-    }
-}
-
-/// Whether the line names the class of a Java exception, as the first line of a stack trace does.
-fn is_exception(line: &str) -> bool {
-    from_exception(line).is_some()
-}
-
-/// Returns the rest of the line, starting at the first class name of a Java exception.
-fn from_exception(line: &str) -> Option<&str> {
-    let is_class = |word: &&str| {
-        word.contains('.') && (word.ends_with("Exception") || word.ends_with("Error"))
-    };
-    let class = line.split([' ', ':', '"', '\\']).find(is_class)?;
-    Some(&line[line.find(class)?..])
 }
 
 fn is_stack_frame(line: &str) -> bool {
-    let marks = ["\tat ", "\\tat ", "  at ", "\t... "];
+    let marks = ["\tat ", "  at ", "\t... "];
     line.starts_with("at ") || marks.iter().any(|mark| line.contains(mark))
 }
 
-/// Returns the text that a log collector put before Kafka's timestamp, without spaces. An example is `kafka-1|`.
-fn collector_prefix(line: &str) -> Option<String> {
-    let bytes = line.as_bytes();
-    let end = memchr::memchr_iter(b'[', bytes).find(|&at| has_shape(&bytes[at..], TIME_SHAPE))?;
-    if end == 0 || json_message(bytes).is_some() {
-        return None;
-    }
-
-    // Drop the collector's own date and time, because they do not identify a broker.
-    let words = line[..end].split_whitespace();
-    let names = words.filter(|word| !word.starts_with(|first: char| first.is_ascii_digit()));
-    let prefix: String = names.into_iter().collect();
-    if prefix.is_empty() {
-        None
-    } else {
-        Some(prefix)
-    }
-}
-
 /// A log line with an event or a [`LinePattern`], together with the lines that continue it, such as a stack trace.
+#[derive(Debug)]
 struct Record {
     matches: Matches,
     /// The whole first line.
     text: String,
-    /// The text after the log level. It does not depend on a log collector's prefix or on JSON wrapping.
+    /// The text after the log level. It does not depend on the layout.
     message: String,
     /// The number of its first line.
     line: u64,
-    is_dated: bool,
+    /// An index into [`LogInput::processes`].
+    process: usize,
+    /// The line's own time.
+    time: Option<Time>,
+    /// Whether the line's time is unknown only because of [`TimeProblem::RepeatedHour`].
+    is_in_repeated_hour: bool,
     /// See [`Entry::time_ms`].
     time_ms: i64,
+    /// See [`Entry::stage`].
+    stage: u8,
+    /// Whether a later line has continued the record.
+    is_continued: bool,
     /// The events of the line; `None` if it is malformed.
     events: Option<Vec<LogEvent>>,
     /// The exception in the stack trace. Each `Caused by` replaces it, so the root cause remains.
@@ -323,15 +296,13 @@ impl Record {
         self.events.is_none()
     }
 
-    /// Adds a line to the record if it continues the record, and returns whether it does. `number` is its line number.
-    fn extend(&mut self, line: &[u8], text: &str, number: u64) -> bool {
-        // Lines that `split_joined` has separated share one line number, so this also accepts an equal number.
-        let is_next = number <= self.line + 1;
-        if self.is_malformed() && is_next && parse_time(text, 0).is_none() {
+    /// Adds a line to the record if it continues the record, and returns whether it does.
+    fn extend(&mut self, text: &str) -> bool {
+        let is_next = !std::mem::replace(&mut self.is_continued, true);
+        if self.is_malformed() && is_next && parse_time(text).is_none() {
             // A paste may have broken the line in two.
-            self.events = self
-                .matches
-                .parse(&format!("{} {}", self.text, text.trim()));
+            let joined = format!("{} {}", self.text, without_backticks(text.trim()));
+            self.events = self.matches.parse(&joined);
             if !self.is_malformed() {
                 return true;
             }
@@ -341,10 +312,30 @@ impl Record {
             return false;
         }
         if (is_next || text.contains("Caused by: ")) && is_exception(text) {
-            self.exception = Some(message(line, None));
+            self.exception = Some(message(text, None));
             return true;
         }
         is_stack_frame(text)
+    }
+
+    /// Hashes the time, and the parts of the record that do not depend on the layout.
+    fn content_hash(&self) -> u64 {
+        // A copy may lack the fraction that a log collector has added.
+        let time_ms = self
+            .time
+            .map_or(self.time_ms, |time| time.ms - time.added_ms);
+
+        // An ISR proposal has no partition epoch by which a copy could be recognised later. So hash its parsed fields,
+        // which match even if the text of the copy differs.
+        if let Some([LogEvent::Proposal(name, proposal)]) = self.events.as_deref() {
+            return hash((time_ms, name, proposal.leader, &proposal.from, &proposal.to));
+        }
+
+        let text = match self.matches.level {
+            Some(_) => &self.message,
+            None => from_exception(&self.message).unwrap_or(&self.message),
+        };
+        hash((time_ms, self.matches.level, text))
     }
 }
 
@@ -373,281 +364,295 @@ struct Reader {
     entries_max: usize,
     input: LogInput,
     groups: Groups,
-    /// For the hash of each [`Key`], the index of the first file that has the record.
-    file_by_key: HashMap<u64, usize>,
-    /// The records of the current file that an earlier file also has, with their keys. They wait here, because a later
-    /// line may show that another broker wrote this file, and then they are not copies.
+    /// The indexes of the current file's processes, by name. The process without a name is not listed.
+    named_processes: BTreeMap<String, usize>,
+    /// The index of the current file's process without a name.
+    unnamed_process: usize,
+    /// For the hash of each [`Key`], the index of the process that has the record.
+    process_by_key: HashMap<u64, usize>,
+    /// The records of the current file that an earlier process also has, with their keys. They wait here, because a
+    /// later line may show that another broker wrote them, and then they are not copies.
     deferred: Vec<(Key, Record)>,
-    /// For each [`Key::content`] that another broker also logged, the last occurrence number given to the current file.
-    last_shifted_occurrence: HashMap<u64, u64>,
-    /// For each file, up to two different texts that a log collector put before the time.
-    prefixes: Vec<BTreeSet<String>>,
-    /// The last time that was parsed in the current file.
-    time: Option<i64>,
-    /// How often each hash of a line or of its content has occurred at `time`. A broker can log the same warning twice
-    /// in a millisecond.
-    occurrences: HashMap<u64, u64>,
+    /// For each process and each [`Key::content`] that another broker also logged, the last occurrence number.
+    last_shifted_occurrence: HashMap<(usize, u64), u64>,
 }
 
 impl Reader {
-    /// Returns the index in [`LogInput::files`] of the file that is being read.
-    fn current_file(&self) -> usize {
-        self.input.files.len() - 1
-    }
-
     /// Adds the records of one file.
     fn read(&mut self, path: PathBuf, file: &mut dyn BufRead) -> io::Result<()> {
         self.input.files.push(path);
-        self.input.writers.push(BTreeSet::new());
-        self.prefixes.push(BTreeSet::new());
-        self.time = None;
-        self.occurrences = HashMap::new();
+        self.unnamed_process = self.add_process("");
+        self.named_processes.clear();
         self.last_shifted_occurrence = HashMap::new();
 
-        let mut file_line = Vec::new();
-        let mut number = 0;
-        // The last record stays open, because the next line may continue it.
-        let mut open: Option<Record> = None;
-        // The last skipped line with a log level since the last record. Its time is only parsed when needed.
-        let mut last_skipped = Vec::new();
-        while read_line(file, &mut file_line)? {
-            number += 1;
-            let parts = split_joined(&file_line).flat_map(split_exception);
-            for line in parts.filter(|line| !line.trim_ascii().is_empty()) {
-                self.input.lines += 1;
-                let mut matches = Matches::of(line);
-                if matches.level.is_none() {
-                    let text = unescaped(line.trim_ascii_end());
-                    let is_continued = match &mut open {
-                        Some(record) => record.extend(line, &text, number),
-                        None => false,
-                    };
-                    if is_continued {
-                        continue;
-                    }
-                    matches.is_message |= is_exception(&text);
-                }
+        unwrap_lines(file, &mut |line| {
+            // Cutting one long line is harmless, but cutting a paste of several lines would lose events.
+            if line.is_cut && split_joined(line.text).count() > 2 {
+                return Err(io::Error::other(
+                    "it has more than 8 MiB of log lines without a line break; pass the original file",
+                ));
+            }
 
-                if let Some(complete) = open.take() {
-                    self.add(complete)?;
-                }
-                if matches.pattern.is_none() && !matches.is_message {
-                    self.skip(line, matches, &mut last_skipped);
-                } else {
-                    open = Some(self.start_record(line, number, matches, &last_skipped));
-                    last_skipped.clear();
+            let mut line = line;
+            if !line.is_cut {
+                line.text = line.text.trim_start_matches('\0');
+            }
+            for text in split_joined(line.text).flat_map(split_exception) {
+                line.text = text.trim_ascii_end();
+                if !line.text.is_empty() {
+                    self.read_line(line)?;
                 }
             }
+            Ok(())
+        })?;
+
+        for process in self.unnamed_process..self.input.processes.len() {
+            self.close_record(process)?;
+            // The period of the logs also covers a skipped line at the end.
+            if let Some(time) = self.skipped_time(process) {
+                self.set_time(process, time);
+            }
+            self.input.processes[process].occurrences = HashMap::new();
+        }
+        self.add_deferred()
+    }
+
+    fn add_process(&mut self, name: &str) -> usize {
+        self.input.processes.push(Process {
+            file: self.input.files.len() - 1,
+            name: name.to_owned(),
+            ..Process::default()
+        });
+        self.input.processes.len() - 1
+    }
+
+    /// Returns the index of the process that wrote a line; `None` until it writes a line like Kafka's.
+    fn process_of(&mut self, line: Line<'_>, matches: Matches) -> Option<usize> {
+        let known = self.named_processes.get(line.process).copied();
+        if known.is_some() || line.process.is_empty() || self.named_processes.len() == PROCESSES_MAX
+        {
+            return Some(known.unwrap_or(self.unnamed_process));
         }
 
-        if let Some(last) = open {
-            self.add(last)?;
+        // A syslog has thousands of other processes.
+        if matches.level.is_none() && matches.pattern.is_none() && !matches.is_message {
+            return None;
         }
-        self.add_deferred()?;
-        // The period of the logs also covers a skipped line at the end.
-        self.record_time(
-            &unescaped(&last_skipped),
-            Matches::of(&last_skipped).position,
-        );
+        let process = self.add_process(line.process);
+        self.named_processes
+            .insert(line.process.to_owned(), process);
+        Some(process)
+    }
+
+    fn read_line(&mut self, line: Line<'_>) -> io::Result<()> {
+        self.input.lines += 1;
+        let mut matches = Matches::of(line.text);
+        matches.is_message |= matches.level.is_none() && is_exception(line.text);
+        let is_relevant = matches.pattern.is_some() || matches.is_message;
+
+        // If UTF-8 was appended to a file in UTF-16, it is decoded to characters that are all beyond ASCII.
+        let is_text = !matches.is_binary && line.text.bytes().any(|byte| byte.is_ascii());
+        if line.is_damaged || !(is_text || is_relevant) {
+            self.input.lines_unreadable += 1;
+            if self.input.first_unreadable.is_none() {
+                let file = self.input.files.len() - 1;
+                self.input.first_unreadable = Some(self.input.location(file, line.number));
+            }
+            return Ok(());
+        }
+
+        let Some(index) = self.process_of(line, matches) else {
+            self.input.lines_unrelated += 1;
+            return Ok(());
+        };
+        if let Some(record) = &mut self.input.processes[index].open {
+            if matches.level.is_none() && record.extend(line.text) {
+                return Ok(());
+            }
+            self.close_record(index)?;
+        }
+
+        if is_relevant {
+            let record = self.start_record(line, matches, index);
+            self.input.processes[index].open = Some(Box::new(record));
+        } else {
+            self.skip(line, matches, index);
+        }
         Ok(())
     }
 
-    /// Counts a line that is neither an event nor a message. It may still name the file's broker, or give a time.
-    #[inline]
-    fn skip(&mut self, line: &[u8], matches: Matches, last_skipped: &mut Vec<u8>) {
+    /// Counts a line that is neither an event nor a message. It may still name its broker, or give a time.
+    fn skip(&mut self, line: Line<'_>, matches: Matches, index: usize) {
         self.input.lines_unrelated += 1;
-        // Most lines are skipped, so only those with ` id=` are searched for their writer.
-        if let Some(writers) = self.input.writers.last_mut()
-            && memchr::memchr_iter(b'=', line).any(|at| line[..at].ends_with(b" id"))
-        {
-            writers.extend(writer(&unescaped(line)));
+        let process = &mut self.input.processes[index];
+        if matches.has_writer {
+            process.writers.extend(writer(line.text));
         }
 
-        // Parse the file's first timestamp, because the covered period starts there. After that, only keep the line,
-        // and parse its timestamp when needed.
-        if self.time.is_none() {
-            self.record_time(&unescaped(line), matches.position);
+        // Parse the first timestamp, because the covered period starts there. After that, only keep the line.
+        if process.time.is_none() {
+            let collected = matches.level.map_or("", |_| line.time);
+            if let Some(time) = Time::of_line(line.text, matches.position, collected) {
+                self.set_time(index, time);
+            }
         } else if matches.level.is_some() {
-            line.clone_into(last_skipped);
+            line.time.clone_into(&mut process.skipped[0]);
+            line.text.clone_into(&mut process.skipped[1]);
         }
     }
 
-    /// Parses the first line of a record. `last_skipped` is the skipped line before it, or empty.
-    #[inline]
-    fn start_record(
-        &mut self,
-        line: &[u8],
-        number: u64,
-        matches: Matches,
-        last_skipped: &[u8],
-    ) -> Record {
-        let text = unescaped(line.trim_ascii_end()).into_owned();
-        let mut time = self.record_time(&text, matches.position);
+    fn skipped_time(&self, process: usize) -> Option<Time> {
+        let [collected, text] = &self.input.processes[process].skipped;
+        Time::of_line(text, Matches::of(text).position, collected)
+    }
+
+    /// Parses the first line of a record.
+    fn start_record(&mut self, line: Line<'_>, matches: Matches, index: usize) -> Record {
+        let text = without_backticks(line.text).into_owned();
+        let Process {
+            file, time: last, ..
+        } = self.input.processes[index];
+
         // An exception, or a metadata record such as `PARTITION_CHANGE_RECORD`, has no timestamp of its own. It takes
         // the time of the preceding line.
-        if time.is_none()
-            && matches.level.is_none()
+        let is_appendix = matches.level.is_none()
             && (is_exception(&text) || text.contains("\"PARTITION_"))
-        {
-            time = self.record_time(&unescaped(last_skipped), 0).or(self.time);
+            && parse_time(&text).is_none();
+        let preceding = is_appendix.then(|| self.skipped_time(index).or(last));
+        let mut time = preceding
+            .flatten()
+            .or_else(|| Time::of_line(line.text, matches.position, line.time));
+
+        let problem = time.and_then(|time| time.problem(last));
+        let is_in_repeated_hour = problem == Some(TimeProblem::RepeatedHour);
+        if let Some(problem) = problem {
+            self.input.note(problem, file, line.number);
+        }
+        // Without a time, the line keeps its place in the file.
+        time = time.filter(|_| !is_in_repeated_hour);
+        if let Some(time) = time {
+            self.set_time(index, time);
         }
 
         let events = matches.parse(&text);
-        let message = message(line, matches.level);
-        let exception = if matches.is_message && json_message(line).is_some() {
-            json_exception(&text, &message)
-        } else {
-            None
-        };
-
+        let process = &mut self.input.processes[index];
+        process.skipped.iter_mut().for_each(String::clear);
+        if time.is_some_and(|time| time.is_whole_second) {
+            let stages = events.iter().flatten().map(LogEvent::stage);
+            process.stage = stages.fold(process.stage, u8::max);
+        }
         Record {
-            message,
+            message: message(&text, matches.level),
             matches,
             text,
-            line: number,
-            is_dated: time.is_some(),
-            time_ms: self.time.unwrap_or(0),
+            line: line.number,
+            process: index,
+            time,
+            is_in_repeated_hour,
+            time_ms: process.time.map_or(0, |time| time.ms),
+            stage: process.stage,
+            is_continued: false,
             events,
-            exception,
+            exception: None,
         }
     }
 
-    /// Parses and stores the time of a line. `position` is in bytes; see [`parse_time`].
-    fn record_time(&mut self, text: &str, position: usize) -> Option<i64> {
-        let time = parse_time(text, position)?;
-        if self.time != Some(time) {
-            self.time = Some(time);
-            self.occurrences.clear();
+    fn set_time(&mut self, process: usize, time: Time) {
+        let process = &mut self.input.processes[process];
+        if process
+            .time
+            .replace(time)
+            .is_none_or(|last| last.ms != time.ms)
+        {
+            process.occurrences.clear();
+            process.stage = 0;
         }
-        self.input.period = Period::extend(self.input.period, time);
-        Some(time)
+        self.input.period = Period::extend(self.input.period, time.ms);
     }
 
-    /// Whether `file_by_key` has no room for the record. A record with an event is always remembered.
+    /// Whether `process_by_key` has no room for the record. A record with an event is always remembered.
     fn is_forgotten(&self, record: &Record) -> bool {
-        self.file_by_key.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
+        self.process_by_key.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
     }
 
-    /// Returns the key of a record, and counts its occurrence. Returns `None` for an event line that this file already
-    /// had with the same timestamp and text.
+    /// Returns the key of a record, and counts its occurrence. Returns `None` for an event line that its process
+    /// already had with the same timestamp and text.
     fn key(&mut self, record: &Record) -> Option<Key> {
         let mut key = Key {
-            content: self.content_hash(record),
+            content: record.content_hash(),
             occurrence: UNCOUNTED,
         };
         if self.is_forgotten(record) {
             return Some(key);
         }
 
-        // Compare the whole line, including a log collector's prefix. Within one file, another prefix can mean another
-        // broker, as in the output of `docker compose logs`.
-        let may_repeat = record.matches.is_message || !record.is_dated;
-        if !may_repeat {
-            let earlier = self.occurrences.insert(hash(&record.text), 1);
-            if earlier.is_some() {
-                return None;
-            }
+        // Compare the whole line, because an unknown prefix can name another broker.
+        let occurrences = &mut self.input.processes[record.process].occurrences;
+        let may_repeat = record.matches.is_message || record.time.is_none();
+        if !may_repeat && occurrences.insert(hash(&record.text), 1).is_some() {
+            return None;
         }
 
         // Equal ISR proposals ("Shrinking ISR", "Expanding ISR") with the same timestamp are always copies. So they
         // stay `UNCOUNTED` and share one key.
         let is_proposal = matches!(record.events.as_deref(), Some([LogEvent::Proposal(..)]));
         if may_repeat || !is_proposal {
-            let occurrences = self.occurrences.entry(key.content).or_default();
-            *occurrences += 1;
-            key.occurrence = *occurrences;
+            let count = occurrences.entry(key.content).or_default();
+            *count += 1;
+            key.occurrence = *count;
         }
         Some(key)
     }
 
-    /// Hashes the time, and the parts of a record that do not depend on the layout.
-    fn content_hash(&self, record: &Record) -> u64 {
-        // An ISR proposal has no partition epoch by which a copy could be recognised later. So hash its parsed fields,
-        // which match even if the text of the copy differs.
-        if let Some([LogEvent::Proposal(name, proposal)]) = record.events.as_deref() {
-            return hash((
-                self.time,
-                name,
-                proposal.leader,
-                &proposal.from,
-                &proposal.to,
-            ));
-        }
-
-        let level = record.matches.level;
-        let text = record.message.as_str();
-        let text = match level {
-            Some(_) => text,
-            None => from_exception(text).unwrap_or(text),
-        };
-
-        // Hash the exception only if it is on the same line, as in a JSON record. A copy may lack the stack trace that
-        // follows on later lines.
-        let exception = record
-            .exception
-            .as_ref()
-            .filter(|exception| record.text.contains(*exception));
-        hash((self.time, level, text, exception))
-    }
-
-    /// Whether different brokers wrote two files. The broker ids in the lines decide. If either file has no ids, the
-    /// log collector's prefixes decide.
-    fn are_different_brokers(&self, file: usize, other: usize) -> bool {
-        let writers = &self.input.writers;
-        if !writers[file].is_empty() && !writers[other].is_empty() {
-            return writers[file].is_disjoint(&writers[other]);
-        }
-
-        let prefixes = &self.prefixes;
-        prefixes[file].len() == 1 && prefixes[other].len() == 1 && prefixes[file] != prefixes[other]
-    }
-
     /// Stores the deferred records, except for copies.
     fn add_deferred(&mut self) -> io::Result<()> {
-        let file = self.current_file();
         for (original, record) in std::mem::take(&mut self.deferred) {
             // Raise the occurrence number past the records that this record cannot be a copy of: the records from this
             // file, and the records from other brokers.
+            let processes = &self.input.processes;
+            let process = &processes[record.process];
+            let shifted = (record.process, original.content);
             let mut key = original;
-            if let Some(&last) = self.last_shifted_occurrence.get(&key.content) {
+            if let Some(&last) = self.last_shifted_occurrence.get(&shifted) {
                 key.occurrence = key.occurrence.max(last + 1);
             }
-            while let Some(&other) = self.file_by_key.get(&hash(key))
-                && (other == file || self.are_different_brokers(file, other))
+            while let Some(&other) = self.process_by_key.get(&hash(key))
+                && (processes[other].file == process.file
+                    || process.is_other_broker(&processes[other]))
                 && original.occurrence != UNCOUNTED
             {
                 key.occurrence += 1;
             }
             if key.occurrence > original.occurrence {
-                self.last_shifted_occurrence
-                    .insert(key.content, key.occurrence);
+                self.last_shifted_occurrence.insert(shifted, key.occurrence);
             }
 
-            let is_copy = self.file_by_key.contains_key(&hash(key));
-            if !is_copy {
-                self.store(key, record)?;
+            match self.process_by_key.get_mut(&hash(key)) {
+                None => self.store(key, record)?,
+                // The copy shows whose line this is, so the next process cannot match it too.
+                Some(owner) if !process.name.is_empty() => *owner = record.process,
+                Some(_) => {}
             }
         }
         Ok(())
     }
 
-    /// Stores a complete record, or defers it if it may duplicate a record that was already read from a file.
-    fn add(&mut self, record: Record) -> io::Result<()> {
-        let file = self.current_file();
-        self.input.writers[file].extend(writer(&record.text));
+    /// Stores the open record of a process, or defers it if it may duplicate a record that was already read.
+    fn close_record(&mut self, process: usize) -> io::Result<()> {
+        let process = &mut self.input.processes[process];
+        let Some(record) = process.open.take() else {
+            return Ok(());
+        };
+        process.writers.extend(writer(&record.text));
         if record.is_malformed() {
             self.input.lines_not_understood += 1;
         }
-        // Keep at most two prefixes, which is enough to show that the file has no single prefix.
-        if self.prefixes[file].len() < 2 {
-            self.prefixes[file].extend(collector_prefix(&record.text));
-        }
 
         match self.key(&record) {
-            Some(key) if self.file_by_key.contains_key(&hash(key)) => {
-                self.deferred.push((key, record))
+            Some(key) if self.process_by_key.contains_key(&hash(key)) => {
+                self.deferred.push((key, *record))
             }
-            Some(key) => self.store(key, record)?,
+            Some(key) => self.store(key, *record)?,
             None => {}
         }
         if self.deferred.len() >= DEFERRED_MAX {
@@ -658,49 +663,43 @@ impl Reader {
 
     /// Stores the message and the events of a record that is not a copy. Fails if there are too many events.
     fn store(&mut self, key: Key, record: Record) -> io::Result<()> {
-        let file = self.current_file();
+        let file = self.input.processes[record.process].file;
         if !self.is_forgotten(&record) {
-            self.file_by_key.insert(hash(key), file);
+            self.process_by_key.insert(hash(key), record.process);
         }
 
-        let Record {
-            message,
-            matches,
-            text,
-            line,
-            is_dated,
-            time_ms,
-            events,
-            exception,
-        } = record;
-        if matches.is_message || events.is_none() {
+        let is_malformed = record.is_malformed();
+        if record.matches.is_message || is_malformed {
             self.groups.add(LinePattern {
-                level: matches.level.map(|level| LEVELS[level]),
+                level: record.matches.level.map(|level| LEVELS[level]),
                 count: 1,
-                period: Period::of(is_dated.then_some(time_ms)),
-                location: format!("{}:{line}", self.input.files[file].display()),
-                brokers: writer(&text).into_iter().collect(),
-                text: message,
-                exception,
-                is_malformed: events.is_none(),
+                period: Period::of(record.time.map(|time| time.ms)),
+                location: self.input.location(file, record.line),
+                brokers: writer(&record.text).into_iter().collect(),
+                text: record.message,
+                exception: record.exception,
+                is_malformed,
                 ..LinePattern::default()
             });
         }
 
-        let events = events.unwrap_or_default();
-        if !is_dated && !events.is_empty() {
+        let events = record.events.unwrap_or_default();
+        if record.time.is_none() && !record.is_in_repeated_hour && !events.is_empty() {
             self.input.lines_without_time += 1;
+            self.input.note(TimeProblem::Unreadable, file, record.line);
         }
-        self.input
-            .entries
-            .extend(events.into_iter().map(|event| Entry {
-                time_ms,
-                is_dated,
-                file,
-                line,
-                pattern: matches.pattern,
-                event,
-            }));
+        let entries = events.into_iter().map(|event| Entry {
+            time_ms: record.time_ms,
+            is_dated: record.time.is_some(),
+            is_whole_second: record.time.is_some_and(|time| time.is_whole_second),
+            stage: record.stage,
+            process: record.process as u32,
+            file,
+            line: record.line,
+            pattern: record.matches.pattern,
+            event,
+        });
+        self.input.entries.extend(entries);
 
         if self.input.entries.len() > self.entries_max {
             return Err(io::Error::other(format!(
@@ -718,6 +717,7 @@ mod tests {
     use std::io::Write;
 
     use super::*;
+    use crate::unwrap::JOINED_MAX;
 
     fn shrink(topic: usize) -> String {
         format!(
@@ -833,7 +833,7 @@ mod tests {
                 (count, count),
                 "{layout}"
             );
-            assert_eq!((input.messages.len(), input.messages[0].count), (2, 1));
+            assert_eq!((input.messages.len(), input.messages[0].count), (2, count));
         }
     }
 

@@ -2,7 +2,8 @@
 //!
 //! [`Logs::read`] is the entry point. The data passes through these modules:
 //!
-//! 1. `source` finds and decompresses the files, and `input` reads their lines.
+//! 1. `source` finds, decompresses and decodes the files. `unwrap` removes what Docker, syslog or a JSON layout has
+//!    put around each line, and `input` reads the lines.
 //! 2. `pattern` recognises a line, and `line` parses its *events*, which are facts such as a new ISR.
 //!    Warnings and errors are grouped into [`LinePattern`]s.
 //! 3. `history` and `truncation` join the events of all nodes into a [`LoggedHistory`] and [`LoggedTruncation`]s.
@@ -15,13 +16,16 @@
 mod controller;
 mod history;
 mod input;
+mod json;
 mod line;
 mod message;
 mod pattern;
 mod scan;
 mod source;
 mod summary;
+mod time;
 mod truncation;
+mod unwrap;
 
 use std::path::PathBuf;
 
@@ -33,11 +37,13 @@ pub use history::{
 pub use input::{EventLine, LogInput};
 pub use line::{Author, NO_LEADER, Offsets};
 pub use message::LinePattern;
-pub use scan::{Ids, Name, Period, format_time, number_after, parse_time};
+pub use scan::{Ids, Name, Period, number_after};
 pub use summary::{
     ElectionGroup, FollowerCounts, IsrChangeBurst, LeaderCounts, Repeated, ReplicaCounts, Summary,
 };
+pub use time::{TimeProblem, format_time, parse_time};
 pub use truncation::LoggedTruncation;
+pub use unwrap::{Line, unwrap_lines};
 
 /// A log file cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -56,9 +62,6 @@ pub enum Error {
     /// This file is in the format of xz, bzip2 or zip.
     #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
     UnknownCompression(PathBuf),
-    /// This file starts with the byte order mark of UTF-16.
-    #[error("{}: is in UTF-16, as Windows PowerShell writes it for `>`; save it as UTF-8, for example with `Set-Content -Encoding utf8`", .0.display())]
-    Utf16(PathBuf),
 }
 
 /// The content of a set of log files.

@@ -6,9 +6,12 @@
 //! A *mark* is the fixed text before a value, such as `leaderEpoch=`. Versions differ in their wording, so a value can
 //! have several marks. Some marks omit the start of a word: `ing ISR ` matches "Shrinking ISR" and "Expanding ISR".
 
+use std::collections::BTreeSet;
+
 use isrlab_protocol::node::BrokerChangeKind;
 use itertools::Itertools;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::scan::{Ids, Name, after, between, id_after, ids, number, number_after, partition};
 
@@ -37,6 +40,8 @@ pub(crate) enum LogEvent {
     Version(String),
     /// A voter, and the active controller that it knows, or [`NO_LEADER`].
     QuorumLeader(i32, i32),
+    /// A node of the quorum, and the leader that it follows or becomes; [`NO_LEADER`] if it resigns as the leader.
+    RaftLeader(i32, i32),
     /// An operation of the controller, and the number of partitions that it changes.
     BulkChange(String, u32),
     /// The controller begins or completes the deletion of a topic.
@@ -45,6 +50,24 @@ pub(crate) enum LogEvent {
         topic_id: Option<String>,
         is_complete: bool,
     },
+}
+
+impl LogEvent {
+    /// Returns a number that is usually lower for a cause than for its effect. It orders the events of several logs
+    /// whose times are the same whole second.
+    pub(crate) fn stage(&self) -> u8 {
+        use BrokerChangeKind::{Fenced, Registered, Stopped, Unfenced};
+
+        match self {
+            LogEvent::Broker(_, Registered) => 1,
+            LogEvent::Broker(_, Fenced | Unfenced) | LogEvent::Proposal(..) => 2,
+            LogEvent::State(_, state) if state.author == Author::Controller => 3,
+            LogEvent::State(..) | LogEvent::Refusal(..) => 4,
+            LogEvent::Truncation(..) | LogEvent::FetchesFrom(..) => 5,
+            LogEvent::Broker(_, Stopped) => 6,
+            _ => 0,
+        }
+    }
 }
 
 /// A leader begins to change the ISR.
@@ -162,20 +185,22 @@ fn topic_id(line: &str) -> Option<String> {
     })
 }
 
+/// The marks before the id of the broker that wrote a line.
+pub(crate) const WRITER_MARKS: [&str; 9] = [
+    " broker=",
+    "[ReplicaFetcher replicaId=",
+    "[Broker id=",
+    "Manager on broker ",
+    "Manager on Broker ",
+    "[BrokerLifecycleManager id=",
+    "[KafkaServer id=",
+    "[BrokerServer id=",
+    "[Kafka Server ",
+];
+
 /// Returns the broker that wrote a line, if its prefix names one.
 pub(crate) fn writer(line: &str) -> Option<i32> {
-    const MARKS: [&str; 9] = [
-        " broker=",
-        "[ReplicaFetcher replicaId=",
-        "[Broker id=",
-        "Manager on broker ",
-        "Manager on Broker ",
-        "[BrokerLifecycleManager id=",
-        "[KafkaServer id=",
-        "[BrokerServer id=",
-        "[Kafka Server ",
-    ];
-    field(line, &MARKS, id).or_else(|| partition_and_leader(line).map(|(_, leader)| leader))
+    field(line, &WRITER_MARKS, id).or_else(|| partition_and_leader(line).map(|(_, leader)| leader))
 }
 
 /// Returns the partition and the broker that a line of `kafka.cluster.Partition` begins with.
@@ -518,17 +543,28 @@ pub(crate) fn partition_change(line: &str) -> Option<Vec<LogEvent>> {
     state_in(line, state)
 }
 
-/// A record of the metadata log, as Kafka's tools print it. It has the topic's id, not its name.
+/// Returns the data of a record of the metadata log, as Kafka's tools print it.
+pub(crate) fn metadata(line: &str) -> Option<Value> {
+    let json = &line[line.find('{')?..];
+    let mut record = Value::deserialize(&mut serde_json::Deserializer::from_str(json)).ok()?;
+    record.get("type")?;
+    Some(record.get_mut("data")?.take())
+}
+
+/// A record about a partition has the topic's id, not its name.
 pub(crate) fn record(line: &str) -> Option<Vec<LogEvent>> {
+    let data = metadata(line)?;
     let name = Name {
-        topic: between(line, "\"topicId\":\"", "\"")?.to_owned(),
-        number: id_after(line, "\"partitionId\":")?.try_into().ok()?,
+        topic: data["topicId"].as_str()?.to_owned(),
+        number: u32::deserialize(&data["partitionId"]).ok()?,
     };
+    let sorted = |name| Some(Vec::from_iter(BTreeSet::deserialize(&data[name]).ok()?));
+    let leader = i32::deserialize(&data["leader"]).ok();
     let state = State {
-        replicas: field(line, &["\"replicas\":"], list),
-        isr: field(line, &["\"isr\":"], list),
+        replicas: sorted("replicas"),
+        isr: sorted("isr"),
         // -2 means that the leader stays.
-        leader: id_after(line, "\"leader\":").filter(|&leader| leader >= NO_LEADER),
+        leader: leader.filter(|&leader| leader >= NO_LEADER),
         ..State::default()
     };
     Some(vec![LogEvent::State(name, state)])
@@ -583,12 +619,8 @@ pub(crate) fn offset_reset(line: &str) -> Option<Vec<LogEvent>> {
 /// components use some of the same words.
 pub(crate) fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<LogEvent>> {
     let broker = writer(line).or_else(|| id_after(line, " broker "));
-    Some(
-        broker
-            .map(|broker| LogEvent::Broker(broker, kind))
-            .into_iter()
-            .collect::<Vec<_>>(),
-    )
+    let event = broker.map(|broker| LogEvent::Broker(broker, kind));
+    Some(Vec::from_iter(event))
 }
 
 /// The broker that writes the line enters the state `kind`. `LogManager` logs its halt without a broker id.
@@ -623,6 +655,22 @@ pub(crate) fn quorum_leader(line: &str) -> Option<Vec<LogEvent>> {
         id_after(line, "the leader is ")?
     };
     Some(vec![LogEvent::QuorumLeader(voter, leader)])
+}
+
+/// A node of the quorum enters a state (`QuorumState`). The states of an election have no event.
+pub(crate) fn raft_role(line: &str) -> Option<Vec<LogEvent>> {
+    let node = field(line, &["[RaftManager id=", "[RaftManager nodeId="], id);
+    let state = between(line, "Completed transition to ", " from ")?;
+    let leader = match state.split('(').next()? {
+        "ResignedState" => Some(NO_LEADER),
+        "FollowerState" => Some(field(state, &[" leader=", " leaderId="], id)?),
+        "Leader" => node,
+        _ => None,
+    };
+    let event = node
+        .zip(leader)
+        .map(|(node, leader)| LogEvent::RaftLeader(node, leader));
+    Some(Vec::from_iter(event))
 }
 
 /// `ReplicationControlManager.generateLeaderAndIsrUpdates` logs a count, or at the level `DEBUG` a list.
@@ -680,14 +728,7 @@ pub(crate) fn sessions(line: &str) -> Option<Vec<LogEvent>> {
 /// A node logs `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
 pub(crate) fn version(line: &str) -> Option<Vec<LogEvent>> {
     let rest = after(line, "Kafka version")?.trim_start_matches([' ', ':']);
-    let version = rest
-        .split([' ', '"', '\\'])
-        .next()
-        .filter(|text| number(text).is_some());
-    Some(
-        version
-            .map(|text| LogEvent::Version(text.to_owned()))
-            .into_iter()
-            .collect::<Vec<_>>(),
-    )
+    let version = rest.split([' ', '"']).next()?;
+    let event = number(version).map(|_| LogEvent::Version(version.to_owned()));
+    Some(Vec::from_iter(event))
 }

@@ -95,6 +95,8 @@ const EVENTS: &[(&str, Parser)] = &[
     }),
     ("n the new epoch ", line::quorum_leader),
     ("Becoming the active controller", line::quorum_leader),
+    ("Completed transition to ", line::raft_role),
+    ("Attempting durable transition to ", |_| Some(Vec::new())),
     (": changing ", line::bulk_change),
     ("RemoveTopicRecord for topic ", line::deletion),
     // The ZooKeeper controller.
@@ -147,6 +149,7 @@ const NOTABLE: &[&str] = &[
     "Handling reassignment of ",
     "for reassigning partition ",
     "Becoming the active controller",
+    "Did not receive fetch request from the majority",
     "Renouncing the leadership",
     "successfully elected as ",
 ];
@@ -155,8 +158,6 @@ const NOTABLE: &[&str] = &[
 pub(crate) const LEVELS: [&str; 6] = ["FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
 /// The index of `WARN` in [`LEVELS`].
 const WARN: usize = 2;
-/// The text before the level in structured layouts. The field may follow the message.
-const LEVEL_FIELDS: [&str; 3] = ["level\":\"", "level\": \"", "level="];
 
 /// A search pattern, with its index in [`EVENTS`] or [`LEVELS`].
 #[derive(Clone, Copy)]
@@ -165,8 +166,12 @@ enum Fragment {
     Notable,
     /// The bare name of a level.
     Level(usize),
-    /// The name of a level after one of [`LEVEL_FIELDS`].
+    /// The name of a level after `level=`. This field may follow the message.
     LevelField(usize),
+    /// One of [`line::WRITER_MARKS`].
+    Writer,
+    /// A zero byte, or the replacement for bytes that are not UTF-8.
+    NotText,
 }
 
 /// Finds all fragments in one pass over a line. The list gives the meaning of each pattern of the automaton.
@@ -175,18 +180,18 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
     for (index, (text, _)) in EVENTS.iter().enumerate() {
         all.push((text.to_string(), Fragment::LogEvent(index)));
     }
-    all.extend(
-        NOTABLE
-            .iter()
-            .map(|text| (text.to_string(), Fragment::Notable)),
-    );
+    for (texts, fragment) in [
+        (NOTABLE, Fragment::Notable),
+        (&line::WRITER_MARKS, Fragment::Writer),
+        (&["\0", "\u{FFFD}"], Fragment::NotText),
+    ] {
+        all.extend(texts.iter().map(|text| (text.to_string(), fragment)));
+    }
 
     for (index, level) in LEVELS.iter().enumerate() {
         all.push((level.to_string(), Fragment::Level(index)));
-        for field in LEVEL_FIELDS {
-            let text = format!("{field}{level}");
-            all.extend([text.to_lowercase(), text].map(|text| (text, Fragment::LevelField(index))));
-        }
+        let text = format!("level={level}");
+        all.extend([text.to_lowercase(), text].map(|text| (text, Fragment::LevelField(index))));
     }
 
     let (texts, fragments): (Vec<_>, _) = all.into_iter().unzip();
@@ -197,7 +202,7 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
 });
 
 /// The fragments that one line has.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Matches {
     /// The index of the first matching row in [`EVENTS`].
     pub pattern: Option<usize>,
@@ -205,13 +210,18 @@ pub(crate) struct Matches {
     pub level: Option<usize>,
     /// Whether the line is a warning, an error or [`NOTABLE`].
     pub is_message: bool,
+    /// Whether the line may name the broker that wrote it.
+    pub has_writer: bool,
+    /// Whether the line has bytes that are not text.
+    pub is_binary: bool,
     /// The byte position of the level or else of a fragment. Later dates are part of the message.
     pub position: usize,
 }
 
 impl Matches {
     /// Searches a line for all known fragments.
-    pub(crate) fn of(line: &[u8]) -> Self {
+    pub(crate) fn of(line: &str) -> Self {
+        let line = line.as_bytes();
         let (searcher, fragments) = &*SEARCHER;
         // The lowest index is the first row of `EVENTS`, or the most serious level.
         let lowest = |old: Option<usize>, new: usize| Some(old.map_or(new, |old| old.min(new)));
@@ -220,10 +230,13 @@ impl Matches {
         let mut matches = Matches::default();
         let mut has_bare_level = false;
         for found in searcher.find_overlapping_iter(line) {
-            if !has_bare_level {
+            let fragment = fragments[found.pattern()];
+            if !has_bare_level && !matches!(fragment, Fragment::Writer | Fragment::NotText) {
                 matches.position = found.start();
             }
-            match fragments[found.pattern()] {
+            match fragment {
+                Fragment::Writer => matches.has_writer = true,
+                Fragment::NotText => matches.is_binary = true,
                 Fragment::LogEvent(index) => matches.pattern = lowest(matches.pattern, index),
                 Fragment::Notable => matches.is_message = true,
                 Fragment::LevelField(index) => matches.level = lowest(matches.level, index),
@@ -258,11 +271,7 @@ mod tests {
     #[test]
     fn no_row_hides_a_later_one() {
         for (index, (fragment, _)) in EVENTS.iter().enumerate() {
-            assert_eq!(
-                Matches::of(fragment.as_bytes()).pattern,
-                Some(index),
-                "{fragment}"
-            );
+            assert_eq!(Matches::of(fragment).pattern, Some(index), "{fragment}");
         }
     }
 }

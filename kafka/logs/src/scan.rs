@@ -1,11 +1,10 @@
-//! Parsers for the parts of a log line: names, numbers, broker lists and times.
+//! Parsers for the parts of a log line: names, numbers, broker lists and exceptions.
 //!
 //! A *mark* is the fixed text before a value, such as `offset=`. A parser returns `None` if the mark is missing, or if
 //! the value is malformed.
 
 use std::fmt;
 
-use chrono::{DateTime, NaiveDate, TimeDelta};
 use itertools::Itertools;
 use memchr::memchr_iter;
 use serde::{Serialize, Serializer};
@@ -142,97 +141,25 @@ fn parse_sorted_ids(list: &str) -> Option<Ids> {
     ids.sorted().dedup().collect()
 }
 
-/// The years 2000 to 2099. A date outside them is not the time of the line.
-const PLAUSIBLE_TIMES_MS: std::ops::Range<i64> = 946_684_800_000..4_102_444_800_000;
-
-/// The time of a line in milliseconds since 1970. It is the last date before byte `at`, so Kafka's own
-/// time wins over a prefix from a log collector. Without one, it is the first date after `at`.
-pub fn parse_time(line: &str, at: usize) -> Option<i64> {
-    any_time(line, at).filter(|time| PLAUSIBLE_TIMES_MS.contains(time))
-}
-
-/// Whether `text` begins with `shape`. In it, `d` is a digit, `T` may be a space, and `-` may be a slash.
+/// Whether `text` begins with `shape`, in which `d` is any digit.
 pub(crate) fn has_shape(text: &[u8], shape: &[u8]) -> bool {
     text.len() >= shape.len()
         && shape.iter().zip(text).all(|(wanted, byte)| match wanted {
             b'd' => byte.is_ascii_digit(),
-            b'T' => matches!(byte, b'T' | b' '),
-            b'-' => matches!(byte, b'-' | b'/'),
             other => byte == other,
         })
 }
 
-/// A date with its time of day, in the notation of [`has_shape`].
-const DATE_SHAPE: &[u8] = b"dddd-dd-ddTdd:dd:dd";
-/// The position of the first colon in [`DATE_SHAPE`].
-const FIRST_COLON_AT: usize = 13;
-
-/// Finds the time as [`parse_time`] does, but accepts any year.
-fn any_time(line: &str, at: usize) -> Option<i64> {
-    let bytes = line.as_bytes();
-    let is_date = |start: &usize| has_shape(&bytes[*start..], DATE_SHAPE);
-    // The position of a colon in the shortened line is where its date would start in the whole line.
-    let starts = || memchr_iter(b':', bytes.get(FIRST_COLON_AT..).unwrap_or_default());
-
-    let last_before = starts().rfind(|start| *start < at && is_date(start));
-    match last_before.or_else(|| starts().find(is_date)) {
-        Some(start) => parse_date(&line[start..]),
-        None => numeric_time(line),
-    }
+/// Whether the line names the class of a Java exception, as the first line of a stack trace does.
+pub(crate) fn is_exception(line: &str) -> bool {
+    from_exception(line).is_some()
 }
 
-/// Parses a time that is given as a number, in a dump of the metadata log or a JSON layout of Log4j 2.
-fn numeric_time(line: &str) -> Option<i64> {
-    let field = |name| number_after(line, name);
-    field("CreateTime: ")
-        .or_else(|| field("\"timeMillis\":"))
-        .or_else(|| {
-            let millis = field("\"epochSecond\":")?.checked_mul(1_000)?;
-            millis.checked_add(field("\"nanoOfSecond\":").unwrap_or(0) / 1_000_000)
-        })
-}
-
-/// Parses a text that starts with [`DATE_SHAPE`]. A fraction and a zone may follow: `2026-03-01T10:00:00.5+02:00`.
-fn parse_date(text: &str) -> Option<i64> {
-    let field =
-        |from: usize, length: usize| number(&text[from..from + length]).map(|value| value as u32);
-    let day = NaiveDate::from_ymd_opt(field(0, 4)? as i32, field(5, 2)?, field(8, 2)?)?;
-    // A leap second counts as second 59.
-    let time = day.and_hms_opt(field(11, 2)?, field(14, 2)?, field(17, 2)?.min(59))?;
-
-    // The fraction can have any number of digits. It is padded or cut to three.
-    let rest = &text[DATE_SHAPE.len()..];
-    let fraction = rest.strip_prefix([',', '.']).unwrap_or("");
-    let digits = fraction.bytes().take_while(u8::is_ascii_digit).count();
-    let padded = fraction[..digits].bytes().chain(*b"000").take(3);
-    let millis = padded.fold(0, |millis, digit| millis * 10 + i64::from(digit - b'0'));
-    let rest = if digits > 0 {
-        &fraction[digits..]
-    } else {
-        rest
+/// Returns the rest of the line, starting at the first class name of a Java exception.
+pub(crate) fn from_exception(line: &str) -> Option<&str> {
+    let is_class = |word: &&str| {
+        word.contains('.') && (word.ends_with("Exception") || word.ends_with("Error"))
     };
-
-    let time = time.checked_sub_signed(TimeDelta::minutes(zone_offset_minutes(rest)?))?;
-    Some(time.and_utc().timestamp_millis() + millis)
-}
-
-/// Parses a zone such as `+02:00` or `-0530` at the start of `text`. Returns 0 if there is none.
-fn zone_offset_minutes(text: &str) -> Option<i64> {
-    match text.as_bytes() {
-        [sign @ (b'+' | b'-'), tail @ ..] if tail.len() >= 4 && tail[0].is_ascii_digit() => {
-            let sign = if *sign == b'-' { -1 } else { 1 };
-            let hours = number(text.get(1..3)?)?;
-            let minutes = text
-                .get(3..)
-                .and_then(|rest| number(rest.trim_start_matches(':')));
-            Some(sign * (hours * 60 + minutes.unwrap_or(0) % 100))
-        }
-        _ => Some(0),
-    }
-}
-
-/// Formats milliseconds since 1970 as `2016-12-18 15:15:55.046`.
-pub fn format_time(time_ms: i64) -> String {
-    let time = DateTime::from_timestamp_millis(time_ms).unwrap_or_default();
-    time.format("%Y-%m-%d %H:%M:%S%.3f").to_string()
+    let class = line.split([' ', ':', '"', '\\']).find(is_class)?;
+    Some(&line[line.find(class)?..])
 }

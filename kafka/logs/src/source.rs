@@ -1,4 +1,4 @@
-//! Finds log files in folders, and decompresses them.
+//! Finds log files in folders, and decompresses and decodes them.
 //!
 //! A small compressed file can expand to an enormous size. So a decoder has an *allowance* of bytes: its input raises
 //! the allowance, its output lowers it, and reading fails when none is left.
@@ -9,6 +9,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use encoding_rs_io::DecodeReaderBytes;
 use flate2::read::MultiGzDecoder;
 
 use super::Error;
@@ -89,7 +90,7 @@ fn is_log_name(name: &str) -> bool {
 }
 
 /// Opens a file, or standard input for `-`; compressed files are recognised by their magic bytes.
-pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
+pub(super) fn open(path: &Path) -> Result<impl BufRead, Error> {
     let failed = |source| Error::Read {
         path: path.to_owned(),
         source,
@@ -101,29 +102,31 @@ pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
     };
 
     let allowance = Rc::new(Cell::new(EXPANSION_BYTES_FREE));
-    let mut file = BufReader::with_capacity(BUFFER_BYTES, file);
+    let mut file = BufReader::new(file);
     let compressed = |file| Compressed {
         file,
         allowance: allowance.clone(),
     };
-    let decoder: Box<dyn Read> = match file.fill_buf().map_err(failed)? {
-        [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(compressed(file))),
+    let expanded = |decoder: Box<dyn Read>| {
+        let allowance = allowance.clone();
+        Box::new(Expanded { decoder, allowance })
+    };
+    let bytes: Box<dyn Read> = match file.fill_buf().map_err(failed)? {
+        [0x1f, 0x8b, ..] => expanded(Box::new(MultiGzDecoder::new(compressed(file)))),
         // The second pattern is a skippable frame, with which `pzstd` starts a file.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            Box::new(zstd::ZstdFrames::new(BufReader::new(compressed(file))))
+            let frames = zstd::ZstdFrames::new(BufReader::new(compressed(file)));
+            expanded(Box::new(frames))
         }
         // These are xz, bzip2 and zip.
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
             return Err(Error::UnknownCompression(path.to_owned()));
         }
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => return Err(Error::Utf16(path.to_owned())),
-        _ => return Ok(Box::new(file)),
+        _ => Box::new(file),
     };
 
-    Ok(Box::new(BufReader::with_capacity(
-        BUFFER_BYTES,
-        Expanded { decoder, allowance },
-    )))
+    let text = DecodeReaderBytes::new(bytes);
+    Ok(BufReader::with_capacity(BUFFER_BYTES, text))
 }
 
 /// The number of bytes that a decoder may still produce.
@@ -145,12 +148,12 @@ impl<R: Read> Read for Compressed<R> {
 }
 
 /// The output of a decoder. It fails when the allowance is used up.
-struct Expanded<R> {
-    decoder: R,
+struct Expanded {
+    decoder: Box<dyn Read>,
     allowance: Allowance,
 }
 
-impl<R: Read> Read for Expanded<R> {
+impl Read for Expanded {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.decoder.read(buffer)?;
         let left = self.allowance.get().checked_sub(count as u64).ok_or_else(|| {

@@ -29,7 +29,7 @@ pub struct LoggedTruncation {
     pub time_ms: Option<i64>,
     /// The partition whose replica was truncated.
     pub partition: Name,
-    /// The broker id in the lines, or else that of the only writer of their file.
+    /// The broker id in the lines, or else that of the only writer of their log.
     pub broker: Option<i32>,
     /// The log end offset with which the broker became a follower, or that of its previous truncation.
     pub old_leo: Option<i64>,
@@ -157,7 +157,7 @@ impl<'a> Candidate<'a> {
 pub(crate) fn truncations(input: &LogInput) -> Vec<LoggedTruncation> {
     let mut roles = Roles::default();
     let mut candidates: Vec<Candidate<'_>> = Vec::new();
-    // The indexes of the recent candidates, by file, partition and new log end offset.
+    // The indexes of the recent candidates, by process, partition and new log end offset.
     let mut recent_by_target: HashMap<_, Vec<usize>> = HashMap::new();
 
     for entry in &input.entries {
@@ -169,7 +169,7 @@ pub(crate) fn truncations(input: &LogInput) -> Vec<LoggedTruncation> {
         };
 
         let recent = recent_by_target
-            .entry((entry.file, name, line.to))
+            .entry((entry.process, name, line.to))
             .or_default();
         recent.retain(|&index| {
             entry.time_ms - candidates[index].lines[0].time_ms <= SAME_TRUNCATION_MS
@@ -194,7 +194,7 @@ pub(crate) fn truncations(input: &LogInput) -> Vec<LoggedTruncation> {
         // Not every line names its broker, so try each one until the broker is known.
         let candidate = &mut candidates[index];
         if candidate.truncation.broker.is_none() {
-            let broker = line.broker.or(input.only_writer(entry.file));
+            let broker = line.broker.or(input.only_writer(entry));
             let follower = broker.and_then(|broker| roles.followers.get_mut(&(name, broker)));
             candidate.truncation.broker = broker;
             candidate.take_old_leo(follower, entry.time_ms);

@@ -25,10 +25,10 @@ pub(crate) fn find(logs: &[(i32, String)], window: &Range<i64>) -> Vec<String> {
         .iter()
         .flat_map(|(_, log)| log.lines())
         .filter(|line| line.contains(FAULT) || line.contains(FATAL_FAULT))
-        .filter(|line| parse_time(line, 0).is_some_and(|time_ms| window.contains(&time_ms)))
+        .filter(|line| parse_time(line).is_some_and(|time_ms| window.contains(&time_ms)))
         .map(str::to_owned)
         .collect();
-    faults.sort_by_key(|line| parse_time(line, 0));
+    faults.sort_by_key(|line| parse_time(line));
     faults
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn judge(
     findings: &mut Findings,
 ) {
     let property = Property::NoControllerFault;
-    let Some(fault_ms) = faults.first().and_then(|line| parse_time(line, 0)) else {
+    let Some(fault_ms) = faults.first().and_then(|line| parse_time(line)) else {
         let has_changed = metadata
             .iter()
             .map(PartitionMetadata::state)
@@ -74,7 +74,7 @@ mod tests {
     /// Tests the guarantee on the log lines of a stored run. Returns its result, and the number of resignations.
     fn judge_stored(json: &str) -> (Option<Evaluation>, usize) {
         let stored: Recording = serde_json::from_str(json).unwrap();
-        let start_ms = parse_time(&stored.log[0], 0).unwrap();
+        let start_ms = parse_time(&stored.log[0]).unwrap();
         let log = [stored.log, stored.controller_faults].concat().join("\n");
         let mut metadata = PartitionMetadata::new(&[1, 2]);
         metadata.add_controller_log("orders-0", &log);

@@ -112,7 +112,7 @@ pub(crate) fn of_restarts(
             .collect();
         let first_line_ms = |mark: &str, start: &RecordedAction| {
             let lines = log.lines().filter(|line| line.contains(mark));
-            let mut times_ms = lines.filter_map(|line| Some(parse_time(line, 0)? - start_ms));
+            let mut times_ms = lines.filter_map(|line| Some(parse_time(line)? - start_ms));
             times_ms.find(|at_ms| (start.at_ms..end_ms).contains(at_ms))
         };
 
@@ -271,7 +271,7 @@ mod tests {
                 log.lines().filter(|line| line.contains(&prefix)).join("\n"),
             ));
         }
-        of_restarts(&plan, &applied, &logs, parse_time(start_time, 0).unwrap())
+        of_restarts(&plan, &applied, &logs, parse_time(start_time).unwrap())
     }
 
     #[test]

@@ -128,7 +128,7 @@ fn events(
         let lines = controller_log.lines().filter(|line| line.contains(pattern));
         lines
             .filter_map(|line| {
-                let time_ms = parse_time(line, 0)?;
+                let time_ms = parse_time(line)?;
                 Some(event(time_ms, number_after(line, "broker ")? as i32))
             })
             .collect::<Vec<_>>()

@@ -227,7 +227,7 @@ impl PartitionMetadata {
             let Some(epoch) = epoch else {
                 continue;
             };
-            let Some(time_ms) = parse_time(line, 0) else {
+            let Some(time_ms) = parse_time(line) else {
                 continue;
             };
             partition_epoch = epoch;
@@ -254,7 +254,7 @@ impl PartitionMetadata {
         let lines = log.lines().filter(|line| line.contains(&pattern));
         self.leader_starts.extend(lines.filter_map(|line| {
             Some(LeaderStart {
-                time_ms: parse_time(line, 0)?,
+                time_ms: parse_time(line)?,
                 broker,
                 epoch: number_after(line, " starts at leader epoch ")? as i32,
                 offset: number_after(line, " from offset ")?,
@@ -266,7 +266,7 @@ impl PartitionMetadata {
             if next.contains(".OutOfOrderSequenceException:")
                 && line.split([' ', ':']).any(|word| word == name)
             {
-                self.sequence_errors_ms.extend(parse_time(line, 0));
+                self.sequence_errors_ms.extend(parse_time(line));
             }
         }
     }
@@ -360,7 +360,7 @@ pub(crate) fn controller_log(logs: &[(i32, String)]) -> String {
                 is_active = true;
             }
 
-            let time_ms = parse_time(line, 0);
+            let time_ms = parse_time(line);
             voters.entry(*node).or_default().insert(message, time_ms);
             if is_active {
                 active_lines.push(ActiveLine {

@@ -138,7 +138,7 @@ fn measure_starts(
 /// Returns the lines that were logged during the scenario, with the milliseconds since its start.
 fn lines<'a>(run: &Observations<'_>, log: &'a str) -> impl Iterator<Item = (i64, &'a str)> {
     log.lines().filter_map(|line| {
-        let at = parse_time(line, 0).filter(|at| run.window.contains(at))?;
+        let at = parse_time(line).filter(|at| run.window.contains(at))?;
         Some((at - run.window.start, line))
     })
 }

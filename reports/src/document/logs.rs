@@ -3,13 +3,16 @@
 //!
 //! The crate `isrlab_logs` parses the log files, and this file only presents its [`LoggedHistory`] and [`Summary`].
 
+mod reading;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use isrlab_logs::{
-    Author, Ids, IsrChangeBurst, LinePattern, LoggedBrokerChange, LoggedHistory, LoggedTruncation,
-    Logs, NO_LEADER, Name, Partition, Period, ReplicaCounts, Summary, format_time,
+    Author, ControllerGap, Ids, IsrChangeBurst, LinePattern, LoggedBrokerChange, LoggedHistory,
+    LoggedTruncation, Logs, NO_LEADER, Name, Partition, Period, ReplicaCounts, Summary,
+    format_time,
 };
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
@@ -116,6 +119,7 @@ impl<'a> View<'a> {
             self.truncations(),
             self.brokers(),
             self.controller_gaps(),
+            self.resignations(),
             self.bulk_changes(),
             self.last_state(),
             Section::new("messages", "Errors, warnings and notable lines", [messages]),
@@ -153,11 +157,14 @@ impl<'a> View<'a> {
             "lines_unrelated": input.lines_unrelated,
             "lines_not_understood": input.lines_not_understood,
             "lines_without_time": input.lines_without_time,
+            "lines_unreadable": input.lines_unreadable,
+            "time_problems": input.time_problems,
             "versions": history.versions,
             "summary": self.summary,
             "truncations": truncations,
             "brokers": brokers.collect_vec(),
             "controller_gaps": history.controller_gaps,
+            "resignations": history.resignations,
             "bulk_changes": history.bulk_changes,
             "deleted_topics": history.deleted_topics,
             "partitions": history.partitions,
@@ -201,6 +208,7 @@ impl<'a> View<'a> {
             (truncations.len() as u64, "truncation"),
             (history.brokers.len() as u64, "broker event"),
             (history.controller_gaps.len() as u64, "controller gap"),
+            (history.resignations.len() as u64, "resignation"),
             (history.bulk_changes.len() as u64, "bulk change"),
             (history.deleted_topics.len() as u64, "deleted topic"),
             (lines(&[Some("FATAL"), Some("ERROR")]), "error"),
@@ -227,6 +235,7 @@ impl<'a> View<'a> {
         remarks.extend(self.controller_remarks());
         remarks.extend(self.harm_remarks());
         remarks.extend(self.uncertainty_remarks());
+        remarks.extend(reading::remarks(input));
 
         if history
             .partitions
@@ -407,23 +416,11 @@ impl<'a> View<'a> {
                 "partitions were",
                 "created again.",
             ),
-            count_remark(
-                self.logs.input.lines_not_understood as usize,
-                "line looks",
-                "lines look",
-                "like an event, but could not be parsed.",
-            ),
-            count_remark(
-                self.logs.input.lines_without_time as usize,
-                "line with an event has",
-                "lines with events have",
-                "no date and time.",
-            ),
         ];
         remarks.into_iter().flatten().collect()
     }
 
-    /// Describes the longest [`ControllerGap`](isrlab_logs::ControllerGap) (a time in which a KRaft voter knew no
+    /// Describes the longest [`ControllerGap`] (a time in which a KRaft voter knew no
     /// active controller), the controller operation that changed the most partitions, and the deleted topics.
     fn controller_remarks(&self) -> Vec<String> {
         let history = &self.logs.history;
@@ -443,6 +440,26 @@ impl<'a> View<'a> {
                 "Voter {} knew no controller for {length}{}.",
                 gap.voter,
                 end.unwrap_or_default()
+            ));
+        }
+
+        if let Some(gap) = history
+            .resignations
+            .iter()
+            .max_by_key(|gap| gap.duration_ms)
+        {
+            let end = match gap.next_leader {
+                Some(leader) if leader == gap.voter => ", and leads again".to_owned(),
+                Some(leader) => format!(", and follows node {leader}"),
+                None => String::new(),
+            };
+            let since = end_ms(gap).map(|ms| format!(" from {}", self.time(Some(ms))));
+            let at = gap.time_ms.map(|ms| format!(" at {}", self.time(Some(ms))));
+            remarks.push(format!(
+                "Node {} resigned as the quorum's leader{}{end}{}.",
+                gap.voter,
+                at.unwrap_or_default(),
+                since.unwrap_or_default()
             ));
         }
 
@@ -479,6 +496,22 @@ impl<'a> View<'a> {
                 })
                 .text("next controller", |gap| broker(gap.next_leader));
         })
+    }
+
+    fn resignations(&self) -> Section {
+        let title = "Resignations of the quorum's leader";
+        self.table(
+            "resignations",
+            title,
+            &self.logs.history.resignations,
+            |table| {
+                table
+                    .text("time", |gap| self.time(gap.time_ms))
+                    .text("node", |gap| gap.voter.to_string())
+                    .text("next leader", |gap| broker(gap.next_leader))
+                    .text("known from", |gap| self.time(end_ms(gap)));
+            },
+        )
     }
 
     fn bulk_changes(&self) -> Section {
@@ -824,6 +857,11 @@ impl<'a> LastState<'a> {
 /// `one` and `many` are the singular and the plural of the words after the number.
 fn count_remark(total: usize, one: &str, many: &str, rest: &str) -> Option<String> {
     (total > 0).then(|| format!("{} {rest}", plural(total, one, many)))
+}
+
+/// Returns the time at which a voter knew the next leader.
+fn end_ms(gap: &ControllerGap) -> Option<i64> {
+    Some(gap.time_ms? + gap.duration_ms?)
 }
 
 /// Formats a range as `LOW to HIGH`, or as one value if both look the same.

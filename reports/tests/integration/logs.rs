@@ -7,9 +7,13 @@ use isrlab_reports::document;
 use itertools::Itertools;
 
 fn read(text: &str) -> Logs {
+    read_bytes(text.as_bytes())
+}
+
+pub(crate) fn read_bytes(bytes: &[u8]) -> Logs {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("server.log");
-    std::fs::write(&file, text).unwrap();
+    std::fs::write(&file, bytes).unwrap();
     Logs::read(&[file]).unwrap()
 }
 
@@ -24,7 +28,7 @@ fn read_case(name: &str) -> Logs {
 }
 
 /// Lists ISR changes (`-3`, `+3`), elections (`1>2`), truncations (`cut:BROKER:RECORDS`) and broker events.
-fn facts(logs: &Logs) -> String {
+pub(crate) fn facts(logs: &Logs) -> String {
     let known = |value: Option<i64>| value.map_or("?".into(), |value| value.to_string());
     let changes = logs.history.changes.iter().flat_map(|change| {
         let status = match change.status {
@@ -67,7 +71,7 @@ fn facts(logs: &Logs) -> String {
 
 /// Ignores the layout of the text.
 #[track_caller]
-fn assert_shows(logs: &Logs, parts: &[&str]) {
+pub(crate) fn assert_shows(logs: &Logs, parts: &[&str]) {
     let text = document::logs(logs).verbose_text();
     let words = text.split_whitespace().join(" ");
     for part in parts {

@@ -12,4 +12,5 @@ mod latency;
 mod logs;
 mod narrator;
 mod results;
+mod saved_logs;
 mod sweep_tables;

@@ -321,6 +321,13 @@ fn the_settings_that_a_producer_logs_are_read_in_any_layout() {
     let record = serde_json::json!({ "level": "INFO", "message": block });
     lab.write("json.log", record.to_string());
 
+    let docker = block.lines().map(|line| {
+        serde_json::json!({ "log": format!("{line}\n"), "stream": "stdout" }).to_string() + "\n"
+    });
+    lab.write("docker.log", docker.collect::<String>());
+    let record = serde_json::json!({ "level": "INFO", "message": block });
+    lab.write("pretty.log", format!("{record:#}"));
+
     lab.write("syslog.log", block.replace("\n\t", "#012#011"));
     lab.write("flat.log", block.replace('\n', " "));
     lab.write("spaced.log", block.replace('\n', "\r\n\r\n"));
@@ -337,6 +344,8 @@ fn the_settings_that_a_producer_logs_are_read_in_any_layout() {
         "producer.txt",
         "compose.log",
         "json.log",
+        "docker.log",
+        "pretty.log",
         "syslog.log",
         "flat.log",
         "spaced.log",

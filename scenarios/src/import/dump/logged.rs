@@ -168,9 +168,27 @@ fn is_same_prefix(first: &str, second: &str) -> bool {
         .eq(second.chars().filter(is_fixed))
 }
 
+/// Returns the latest block of each node, or else the latest block of each client.
+///
+/// # Errors
+/// If one of those blocks is cut off, or has the lines of another block.
+pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
+    let mut lines = Vec::new();
+    let unwrapped = isrlab_logs::unwrap_lines(&mut text.as_bytes(), &mut |line| {
+        // The name of the process stays as a prefix, because it tells mixed blocks apart.
+        let separator = if line.process.is_empty() { "" } else { " | " };
+        let text = [line.process, separator, line.text].concat();
+        lines.push((line.number as usize, text));
+        Ok(())
+    });
+    // Only a line of 1 GiB fails, and a file with settings is much smaller.
+    unwrapped.map_err(|_| Refusal::CutOff(1))?;
+    Log::parse(&lines).latest_sections()
+}
+
 /// The blocks of a log, and the latest facts in its other lines.
 #[derive(Default)]
-pub(super) struct Log<'a> {
+struct Log<'a> {
     blocks: Vec<Block<'a>>,
     /// The number of the latest line with a setting that follows a closing line, and so lacks its heading.
     stray_line: Option<usize>,
@@ -180,9 +198,9 @@ pub(super) struct Log<'a> {
 }
 
 impl<'a> Log<'a> {
-    pub(super) fn parse(text: &'a str) -> Self {
+    fn parse(lines: &'a [(usize, String)]) -> Self {
         let mut log = Log::default();
-        for (number, line) in numbered_lines(text) {
+        for (number, line) in split_blocks(lines) {
             // A properties file can quote a heading in a comment.
             if line.trim().is_empty() || line.trim_start().starts_with(['#', '!']) {
                 continue;
@@ -246,11 +264,7 @@ impl<'a> Log<'a> {
         }
     }
 
-    /// Returns the latest block of each node, or else the latest block of each client.
-    ///
-    /// # Errors
-    /// If one of those blocks is cut off, or has the lines of another block.
-    pub(super) fn latest_sections(&self) -> Result<Vec<Section>, Refusal> {
+    fn latest_sections(&self) -> Result<Vec<Section>, Refusal> {
         let owned = self
             .blocks
             .iter()
@@ -342,17 +356,16 @@ fn add_logged(section: &mut Section, name: &str, value: &str, line: usize) {
     }
 }
 
-/// Returns the lines of a log with their numbers. JSON, syslog and some pastes have a whole block in one line, which
-/// is split.
-fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    const ENDS: [&str; 4] = ["\\n", "#012", " (org.apache.kafka.", " (kafka."];
+/// Returns the lines of a log with their numbers. syslog and some pastes have a whole block in one line, which is split.
+fn split_blocks(lines: &[(usize, String)]) -> impl Iterator<Item = (usize, &str)> {
+    const ENDS: [&str; 3] = ["#012", " (org.apache.kafka.", " (kafka."];
 
-    (1..).zip(text.lines()).flat_map(|(number, line)| {
+    lines.iter().flat_map(|&(number, ref line)| {
         let (_, block) = line.split_once(BLOCK_MARK).unwrap_or_default();
-        let separators = ["\\n\\t", "#012#011", "\t"];
+        let separators = ["#012#011", "\t"];
         let separator = separators.into_iter().find(|mark| block.contains(mark));
 
-        // The last setting is followed by the name of the logger, or by the other fields of a JSON record.
+        // The last setting is followed by the name of the logger.
         let parts = line.split(separator.unwrap_or("\n")).map(move |part| {
             let end = ENDS.iter().filter_map(|end| part.find(end)).min();
             &part[..end.filter(|_| separator.is_some()).unwrap_or(part.len())]
@@ -360,8 +373,7 @@ fn numbered_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 
         // A collector may have cut the line off. Otherwise it has that end, which becomes a closing line.
         let last_part = separator.and_then(|separator| line.rsplit(separator).next());
-        let is_whole = last_part
-            .is_some_and(|part| part.ends_with('}') || ENDS.iter().any(|end| part.contains(end)));
+        let is_whole = last_part.is_some_and(|part| ENDS.iter().any(|end| part.contains(end)));
         let closing = is_whole.then_some(" (Config)");
         parts.chain(closing).map(move |part| (number, part))
     })

@@ -98,7 +98,7 @@ pub(super) enum Refusal {
 /// If the dump is damaged, or is an output of `kafka-configs` that is not about brokers or has an unknown form.
 pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
     // One file can have a log and the output of a command.
-    let mut sections = logged::Log::parse(text).latest_sections()?;
+    let mut sections = logged::sections(text)?;
     let has_log = !sections.is_empty();
     sections.extend(described::sections(text, has_log)?);
     Ok(sections)
