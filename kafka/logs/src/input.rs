@@ -6,7 +6,6 @@
 //! 2. It makes a [`Record`] of each line with an event or a warning, including the stack trace that follows.
 //! 3. It drops a line that another file already had. [`Key`] explains how such copies are recognised.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::{self, BufRead};
 use std::path::PathBuf;
@@ -248,15 +247,6 @@ fn message(text: &str, level: Option<usize>) -> String {
     after_level.unwrap_or(text).trim().to_owned()
 }
 
-/// Removes the backticks around names in pasted logs.
-fn without_backticks(line: &str) -> Cow<'_, str> {
-    if line.contains('`') {
-        line.replace('`', "").into()
-    } else {
-        line.into()
-    }
-}
-
 fn is_stack_frame(line: &str) -> bool {
     let marks = ["\tat ", "  at ", "\t... "];
     line.starts_with("at ") || marks.iter().any(|mark| line.contains(mark))
@@ -301,7 +291,7 @@ impl Record {
         let is_next = !std::mem::replace(&mut self.is_continued, true);
         if self.is_malformed() && is_next && parse_time(text).is_none() {
             // A paste may have broken the line in two.
-            let joined = format!("{} {}", self.text, without_backticks(text.trim()));
+            let joined = format!("{} {}", self.text, text.trim());
             self.events = self.matches.parse(&joined);
             if !self.is_malformed() {
                 return true;
@@ -397,13 +387,7 @@ impl Reader {
             if !line.is_cut {
                 line.text = line.text.trim_start_matches('\0');
             }
-            for text in split_joined(line.text).flat_map(split_exception) {
-                line.text = text.trim_ascii_end();
-                if !line.text.is_empty() {
-                    self.read_line(line)?;
-                }
-            }
-            Ok(())
+            split_joined(line.text).try_for_each(|text| self.repair_line(Line { text, ..line }))
         })?;
 
         for process in self.unnamed_process..self.input.processes.len() {
@@ -444,10 +428,28 @@ impl Reader {
         Some(process)
     }
 
-    fn read_line(&mut self, line: Line<'_>) -> io::Result<()> {
+    /// Reads a line. A paste may have added backticks or no-break spaces, or joined the line with its stack trace.
+    fn repair_line(&mut self, line: Line<'_>) -> io::Result<()> {
+        let matches = Matches::of(line.text);
+        if !matches.may_need_repair {
+            return self.read_line(line, matches);
+        }
+
+        let text = line.text.replace('`', "").replace('\u{A0}', " ");
+        for text in split_exception(&text) {
+            let is_whole = text == line.text;
+            let mut matches = if is_whole { matches } else { Matches::of(text) };
+            matches.is_message |= matches.level.is_none() && is_exception(text);
+            self.read_line(Line { text, ..line }, matches)?;
+        }
+        Ok(())
+    }
+
+    fn read_line(&mut self, line: Line<'_>, matches: Matches) -> io::Result<()> {
+        if line.text.trim_ascii_start().is_empty() {
+            return Ok(());
+        }
         self.input.lines += 1;
-        let mut matches = Matches::of(line.text);
-        matches.is_message |= matches.level.is_none() && is_exception(line.text);
         let is_relevant = matches.pattern.is_some() || matches.is_message;
 
         // If UTF-8 was appended to a file in UTF-16, it is decoded to characters that are all beyond ASCII.
@@ -508,7 +510,7 @@ impl Reader {
 
     /// Parses the first line of a record.
     fn start_record(&mut self, line: Line<'_>, matches: Matches, index: usize) -> Record {
-        let text = without_backticks(line.text).into_owned();
+        let text = line.text.trim_ascii_end().to_owned();
         let Process {
             file, time: last, ..
         } = self.input.processes[index];

@@ -51,6 +51,13 @@ fn children(value: &Value) -> impl Iterator<Item = &Value> {
 
 /// Returns the records in a value. An export has several records below one object.
 pub(crate) fn records(value: &Value) -> Vec<JsonRecord<'_>> {
+    // The field of a line can have any name.
+    if let Some(text) = value.as_str().filter(|text| is_whole_line(text)) {
+        return vec![JsonRecord {
+            text: text.to_owned(),
+            ..JsonRecord::default()
+        }];
+    }
     match record(value) {
         Some(record) => vec![record],
         None => children(value).flat_map(records).collect(),

@@ -172,6 +172,8 @@ enum Fragment {
     Writer,
     /// A zero byte, or the replacement for bytes that are not UTF-8.
     NotText,
+    /// The end of the name of an exception, or a character that a paste adds.
+    Repair,
 }
 
 /// Finds all fragments in one pass over a line. The list gives the meaning of each pattern of the automaton.
@@ -184,6 +186,7 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
         (NOTABLE, Fragment::Notable),
         (&line::WRITER_MARKS, Fragment::Writer),
         (&["\0", "\u{FFFD}"], Fragment::NotText),
+        (&["Exception", "Error", "`", "\u{A0}"], Fragment::Repair),
     ] {
         all.extend(texts.iter().map(|text| (text.to_string(), fragment)));
     }
@@ -212,6 +215,8 @@ pub(crate) struct Matches {
     pub is_message: bool,
     /// Whether the line may name the broker that wrote it.
     pub has_writer: bool,
+    /// Whether the line may be a paste, or have an exception. Few lines do, so the others skip those searches.
+    pub may_need_repair: bool,
     /// Whether the line has bytes that are not text.
     pub is_binary: bool,
     /// The byte position of the level or else of a fragment. Later dates are part of the message.
@@ -231,10 +236,16 @@ impl Matches {
         let mut has_bare_level = false;
         for found in searcher.find_overlapping_iter(line) {
             let fragment = fragments[found.pattern()];
-            if !has_bare_level && !matches!(fragment, Fragment::Writer | Fragment::NotText) {
+            if !has_bare_level
+                && !matches!(
+                    fragment,
+                    Fragment::Writer | Fragment::NotText | Fragment::Repair
+                )
+            {
                 matches.position = found.start();
             }
             match fragment {
+                Fragment::Repair => matches.may_need_repair = true,
                 Fragment::Writer => matches.has_writer = true,
                 Fragment::NotText => matches.is_binary = true,
                 Fragment::LogEvent(index) => matches.pattern = lowest(matches.pattern, index),

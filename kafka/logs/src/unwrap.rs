@@ -45,7 +45,7 @@ pub struct Line<'a> {
     /// Whether the line goes on beyond [`JOINED_MAX`].
     pub(crate) is_cut: bool,
     /// The number of JSON records around the line.
-    nesting: usize,
+    pub(crate) nesting: usize,
 }
 
 /// Passes each line of a log to `visit`. The lines of each process keep their order.
@@ -367,7 +367,7 @@ impl Unwrapper<'_> {
                 .into_iter::<Value>();
             let value = values.next().and_then(Result::ok).unwrap_or_default();
             let records = json::records(&value);
-            if records.is_empty() || outer.nesting == NESTING_MAX {
+            if records.is_empty() || !value.is_object() || outer.nesting == NESTING_MAX {
                 return Ok(used);
             }
             used = bytes.len() - rest.len() + values.byte_offset();

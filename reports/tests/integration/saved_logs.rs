@@ -158,6 +158,7 @@ fn windows_and_collectors_change_nothing() {
 
     let windows = format!("\u{FEFF}{}", log.replace('\n', "\r\n"));
     assert_like_clean(&windows);
+    assert_like_clean(log.replace(' ', "\u{A0}"));
     assert_like_clean(utf16(&windows));
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     std::io::Write::write_all(&mut encoder, &utf16(&windows)).unwrap();
@@ -181,6 +182,13 @@ fn windows_and_collectors_change_nothing() {
             line.replace('\t', "#011")
         )
     }));
+
+    let lines = log.lines().filter(|line| line.starts_with('['));
+    let export = json!({"result": lines.map(|line| json!({"_raw": line})).collect_vec()});
+    assert_eq!(
+        facts(&read_bytes(export.to_string().as_bytes())),
+        facts(&read_bytes(log.as_bytes()))
+    );
 
     let coloured = log.replace("INFO", "\x1b[32mINFO\x1b[m");
     assert_like_clean(docker(&coloured));
