@@ -85,7 +85,7 @@ impl FileKind {
             Some(FileKind::Rule)
         } else if has_line("[[invariant]]") {
             Some(FileKind::Invariants)
-        } else if lines().any(is_log_line) {
+        } else if has_log_line(text) {
             Some(FileKind::Log)
         } else if is_dump(text) {
             Some(FileKind::Settings)
@@ -177,7 +177,17 @@ fn looks_like_reassignment(text: &str) -> bool {
     text.trim_start().starts_with('{') && keys.iter().all(|key| text.contains(key))
 }
 
-/// Whether a line has a log level, and also a time of day, a logger of Kafka, or a level field as in JSON logs.
+/// Whether a text has a line of a log, which may be a JSON record of several lines.
+fn has_log_line(text: &str) -> bool {
+    let mut is_found = false;
+    let unwrapped = isrlab_logs::unwrap_lines(&mut text.as_bytes(), &mut |line| {
+        is_found |= !line.text.trim_start().starts_with('#') && is_log_line(line.text);
+        Ok(())
+    });
+    unwrapped.is_ok() && is_found
+}
+
+/// Whether a line has a log level, and also a time of day, a logger of Kafka, or the empty time of a JSON record.
 fn is_log_line(line: &str) -> bool {
     const LEVELS: [&str; 6] = ["TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"];
     let has_level = line
@@ -202,5 +212,5 @@ fn is_log_line(line: &str) -> bool {
     };
     line.as_bytes().windows("HH:MM:".len()).any(is_time)
         || line.contains("(kafka.")
-        || (line.starts_with('{') && line.contains("level\""))
+        || line.starts_with("[] ")
 }

@@ -99,6 +99,20 @@ fn logs_fill_the_tables_of_a_replay() {
 }
 
 #[test]
+fn a_json_log_with_a_block_of_settings_is_still_a_log() {
+    let lab = Lab::new();
+    let records = [
+        "KafkaConfig values: \n\tnode.id = 1\n",
+        "[KafkaServer id=1] started",
+    ]
+    .map(|text| serde_json::json!({ "timestamp": 1_772_438_400, "level": 6, "message": text }));
+    lab.write("server.log", format!("{:#}", serde_json::json!(records)));
+    lab.run_line("isrlab logs server.log")
+        .code(0)
+        .out_has("1 broker event");
+}
+
+#[test]
 fn files_that_are_no_logs_say_so() {
     let lab = Lab::new();
     lab.write("other.txt", "nothing\n");
