@@ -13,7 +13,7 @@ use isrlab_protocol::expression::{Expression, Operator};
 use isrlab_protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};
 use itertools::{Itertools, iproduct};
 
-use super::LagModel;
+use super::{ComputedLag, LagModel};
 use crate::check::budget::SearchBudget;
 
 /// A formula, or an expression within it.
@@ -33,14 +33,34 @@ const DISTANCES: [i64; 10] = [
     10_i64.pow(15),
 ];
 
-/// Names each part of `formula` that none of its `models` tests. Fails if the budget ends.
+/// What a search demands of the value of a lag.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Demand {
+    /// The lag must equal the backlog, if its inputs are current.
+    Exact,
+    /// The formula has failed, or the user asks only for other properties. Each lag then tests it.
+    Other,
+    /// The lag was wrong, and a known violation excuses that. The excuse must not hide a wrong part. So the search
+    /// tests the formula only if that is never further off than the recommended one.
+    NoWorse,
+}
+
+/// The distinct inputs from which the searches have computed a lag.
+#[derive(Default)]
+struct Inputs {
+    all: Vec<LagInputs>,
+    /// The inputs for which a search has met its [`Demand`].
+    tested: Vec<LagInputs>,
+}
+
+/// Names each part of `formula` that none of its `searches` tests. Fails if the budget ends.
 pub(super) fn untested<M: LagModel>(
     formula: &OwnFormula,
-    models: &[M],
+    searches: &[(Demand, M)],
     budget: &SearchBudget<'_>,
 ) -> Result<Vec<String>, StopReason> {
-    if formula
-        .expression
+    let expression = &formula.expression;
+    if expression
         .parts()
         .all(|part| nonlinear_operands(part).is_none())
     {
@@ -48,34 +68,33 @@ pub(super) fn untested<M: LagModel>(
     }
 
     let possible = possible_inputs(M::READER);
-    let mut searched = Vec::new();
+    let mut inputs = Inputs::default();
     let mut names = Vec::new();
-    for model in models {
-        add_inputs(model, &mut searched, budget)?;
+    for (demand, model) in searches {
+        add_inputs(formula, model, *demand, &mut inputs, budget)?;
 
         let describe = |part| {
-            let simpler = false_simplification(part, &searched, &possible)?;
+            // A counterexample can show any of the inputs, so a plain "always" must be true of all.
+            let always = false_simplification(part, &inputs.all, &possible).or_else(|| {
+                let simpler = false_simplification(part, &inputs.tested, &possible)?;
+                Some(format!("{simpler}, except where a wrong lag is excused"))
+            })?;
             Some(format!(
-                "\"{}\" in {} (always {simpler})",
+                "\"{}\" in {} (always {always})",
                 text(part),
                 formula.name
             ))
         };
-        names = formula
-            .expression
-            .parts()
-            .filter_map(describe)
-            .unique()
-            .collect();
-        if names.is_empty() && is_right_only_if_small(&formula.expression, &searched, &possible) {
+        names = expression.parts().filter_map(describe).unique().collect();
+        if names.is_empty() && is_right_only_if_small(expression, &inputs.tested, &possible) {
             names.push(format!(
-                "large inputs of {} (it differs from the recommended formula only there)",
+                "large inputs of {} (it differs from the recommended formula there)",
                 formula.name
             ));
         }
 
         // More inputs are only needed while some part is untested.
-        if names.is_empty() && !searched.is_empty() {
+        if names.is_empty() && !inputs.tested.is_empty() {
             break;
         }
     }
@@ -112,15 +131,22 @@ fn false_simplification(
 /// Whether a formula has the recommended value for all `searched` inputs, but not for all `possible` ones. Rounding
 /// can cause that, as in `(lag * 9 + 9) / 10`.
 fn is_right_only_if_small(formula: &Part, searched: &[LagInputs], possible: &[LagInputs]) -> bool {
-    // Only a mirror's inputs have a last replicated offset (LRO). The others are those of a share group.
-    let recommended = |inputs: &LagInputs| match inputs.lro {
-        Some(lro) => Some(inputs.end_offset? - lro - 1),
-        None => Some(inputs.end_offset? - inputs.start_offset? - inputs.delivery_complete_count?),
-    };
     let agrees = |inputs: &LagInputs| {
-        recommended(inputs).is_none_or(|lag| lag < 0 || lag == value(formula, inputs))
+        // The recommended formula is wrong while the log starts after the group's offset, so it is no measure there.
+        let has_deleted = inputs.log_start_offset > inputs.start_offset;
+        has_deleted
+            || recommended(inputs).is_none_or(|lag| lag < 0 || lag == value(formula, inputs))
     };
     !searched.is_empty() && searched.iter().all(agrees) && !possible.iter().all(agrees)
+}
+
+/// Evaluates the recommended formula; `None` if one of its inputs is unknown.
+fn recommended(inputs: &LagInputs) -> Option<i64> {
+    // Only a mirror's inputs have a last replicated offset (LRO). The others are those of a share group.
+    match inputs.lro {
+        Some(lro) => Some(inputs.end_offset? - lro - 1),
+        None => Some(inputs.end_offset? - inputs.start_offset? - inputs.delivery_complete_count?),
+    }
 }
 
 /// Evaluates a part. `inputs` must have every value that it reads.
@@ -128,11 +154,44 @@ fn value(part: &Part, inputs: &LagInputs) -> i64 {
     part.evaluate(&|input| inputs.get(input).expect("a lag was computed from it"))
 }
 
-/// Repeats the steps of a model, and adds the distinct inputs from which it computes a lag.
+/// Repeats the search of `formula` in a model, and adds the inputs from which it computes a lag.
 fn add_inputs<M: LagModel>(
+    formula: &OwnFormula,
     model: &M,
-    searched: &mut Vec<LagInputs>,
+    demand: Demand,
+    inputs: &mut Inputs,
     budget: &SearchBudget<'_>,
+) -> Result<(), StopReason> {
+    let mut is_worse = false;
+    let mut tested = inputs.tested.clone();
+    let add = |known: &mut Vec<_>, new| {
+        if !known.contains(&new) {
+            known.push(new);
+        }
+    };
+
+    for_each_lag(model, budget, |lag| {
+        add(&mut inputs.all, lag.inputs);
+        if lag.backlog.is_some() || demand == Demand::Other {
+            add(&mut tested, lag.inputs);
+        }
+        if let Some((backlog, recommended)) = lag.backlog.zip(recommended(&lag.inputs)) {
+            let own = value(&formula.expression, &lag.inputs);
+            is_worse |= own.abs_diff(backlog) > recommended.abs_diff(backlog);
+        }
+    })?;
+
+    if !(demand == Demand::NoWorse && is_worse) {
+        inputs.tested = tested;
+    }
+    Ok(())
+}
+
+/// Visits all states of a model, and passes each lag that it computes to `visit`.
+fn for_each_lag<M: LagModel>(
+    model: &M,
+    budget: &SearchBudget<'_>,
+    mut visit: impl FnMut(ComputedLag),
 ) -> Result<(), StopReason> {
     // Like stateright, this stores only a fingerprint of each visited state.
     let hasher = RandomState::with_seeds(0, 0, 0, 0);
@@ -146,10 +205,8 @@ fn add_inputs<M: LagModel>(
             let Some(next) = model.next_state(&state, action.clone()) else {
                 continue;
             };
-            if let Some(inputs) = model.inputs_after(&action, &next)
-                && !searched.contains(&inputs)
-            {
-                searched.push(inputs);
+            if let Some(lag) = model.computed_after(&action, &next) {
+                visit(lag);
             }
 
             if visited.insert(hasher.hash_one(&next)) {

@@ -76,6 +76,13 @@ pub(crate) trait LagModel: Describe {
         constants: Self::Constants,
     ) -> Self;
 
-    /// Returns the inputs of the user's formula, if [`Self::EXACTNESS`] judges a lag in the `state` after `action`.
-    fn inputs_after(&self, action: &Self::Action, state: &Self::State) -> Option<LagInputs>;
+    /// Returns the lag that the properties judge in the `state` after `action`, if there is one.
+    fn computed_after(&self, action: &Self::Action, state: &Self::State) -> Option<ComputedLag>;
+}
+
+/// One evaluation of a formula in a model.
+pub(crate) struct ComputedLag {
+    pub inputs: LagInputs,
+    /// The backlog, if the inputs are current. [`LagModel::EXACTNESS`] judges only such a lag.
+    pub backlog: Option<i64>,
 }

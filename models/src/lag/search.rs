@@ -1,11 +1,12 @@
 //! Searches each selected formula under each *condition*, which is the set of faults in one search.
 
-use isrlab_checker::Report;
+use isrlab_checker::{PropertyKind, Report, Verdict};
 use itertools::Itertools;
 
+use super::coverage::{self, Demand};
 use super::selection::{Case, Selection};
-use super::{LagModel, LagOptions, coverage};
-use crate::check::{SearchResults, SearchRunner, search_spaces};
+use super::{LagModel, LagOptions};
+use crate::check::{CheckRequest, Judged, SearchResults, SearchRunner, search_spaces};
 use crate::error::CheckError;
 
 /// Searches each formula under each condition. Fails if an option is invalid.
@@ -34,15 +35,27 @@ fn add_untested_parts<M: LagModel>(
     results: &mut SearchResults,
 ) {
     let budget = search.remaining_budget();
+    let properties = results
+        .matrix
+        .iter()
+        .map(|cell| (&*cell.property, cell.kind));
+    let judged = Judged::of(search.request, properties);
+
     for formula in &selection.formulas {
-        // If a search has excused a wrong lag, that excuse would also hide a wrong part.
-        let cases = selection
+        // The strictest searches come first, because they usually test every part.
+        let searches = selection
             .cases
             .iter()
-            .filter(|case| !excuses_wrong_lag(results, &formula.name, case));
-        let models = cases.map(|case| case.model_of(formula)).collect_vec();
+            .map(|case| {
+                (
+                    demand(search.request, results, &judged, &formula.name, case),
+                    case.model_of(formula),
+                )
+            })
+            .sorted_by_key(|(demand, _)| *demand)
+            .collect_vec();
 
-        match coverage::untested(formula, &models, &budget) {
+        match coverage::untested(formula, &searches, &budget) {
             Ok(parts) => results.untested.extend(parts),
             Err(reason) => {
                 // The check is incomplete, as if the limit had stopped this formula's search.
@@ -57,16 +70,38 @@ fn add_untested_parts<M: LagModel>(
     }
 }
 
-/// Whether `formula` has an excused violation of [`LagModel::EXACTNESS`] in the search of `case`.
-fn excuses_wrong_lag<M: LagModel>(results: &SearchResults, formula: &str, case: &Case<M>) -> bool {
-    results
-        .matrix
-        .iter()
-        .filter(|cell| cell.profile == formula && cell.condition.as_ref() == Some(&case.name))
-        .filter(|cell| cell.excuse.is_some())
-        .any(|cell| {
+/// Returns what the search of `case` has demanded of the lag of `formula`.
+fn demand<M: LagModel>(
+    request: &CheckRequest,
+    results: &SearchResults,
+    judged: &Judged,
+    formula: &str,
+    case: &Case<M>,
+) -> Demand {
+    let cells = results.matrix.iter().filter(|cell| {
+        cell.profile == formula
+            && cell.condition.as_ref() == Some(&case.name)
+            && judged.contains(&cell.property)
+    });
+    let has_failed = cells.clone().any(|cell| {
+        cell.kind == PropertyKind::Guarantee
+            && cell.verdict == Verdict::Violated
+            && cell.excuse.is_none()
+            && !request.gate.allows_in_model(&cell.property)
+    });
+    let exactness = cells
+        .filter(|cell| {
             M::EXACTNESS
                 .iter()
                 .any(|property| property.name() == cell.property)
         })
+        .collect_vec();
+
+    if has_failed || exactness.is_empty() {
+        Demand::Other
+    } else if exactness.iter().any(|cell| cell.excuse.is_some()) {
+        Demand::NoWorse
+    } else {
+        Demand::Exact
+    }
 }

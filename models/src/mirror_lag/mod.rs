@@ -11,10 +11,11 @@ use std::sync::Arc;
 use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
 use isrlab_protocol::mirror::MirrorFormula;
 use isrlab_protocol::properties::Property;
+use isrlab_protocol::properties::lag::ReaderProgress;
 
 use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
-use crate::lag::{self, LagFault, LagModel, LagOptions};
+use crate::lag::{self, ComputedLag, LagFault, LagModel, LagOptions};
 use crate::range::narrow;
 
 mod constants;
@@ -137,12 +138,15 @@ impl LagModel for MirrorLag {
         }
     }
 
-    fn inputs_after(&self, action: &MirrorAction, state: &Self::State) -> Option<LagInputs> {
+    fn computed_after(&self, action: &MirrorAction, state: &Self::State) -> Option<ComputedLag> {
         let is_computed = matches!(action, MirrorAction::PollReturns { .. }) && state.lag.is_some();
-        is_computed.then(|| LagInputs {
-            end_offset: state.meter_leo,
-            lro: state.lro,
-            ..LagInputs::default()
+        is_computed.then(|| ComputedLag {
+            inputs: LagInputs {
+                end_offset: state.meter_leo,
+                lro: state.lro,
+                ..LagInputs::default()
+            },
+            backlog: Some(state.backlog_in(0..state.true_end_at_reading)),
         })
     }
 }

@@ -10,12 +10,12 @@
 
 use std::sync::Arc;
 
-use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::formula::{OwnFormula, ReaderKind};
 use isrlab_protocol::properties::Property;
 
 use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
-use crate::lag::{self, LagFault, LagModel};
+use crate::lag::{self, ComputedLag, LagFault, LagModel};
 
 mod constants;
 mod describe;
@@ -141,8 +141,11 @@ impl LagModel for ShareLag {
         }
     }
 
-    fn inputs_after(&self, _: &ShareAction, state: &Self::State) -> Option<LagInputs> {
-        self.inputs(state)
-            .filter(|_| model::properties::has_current_inputs(self, state))
+    fn computed_after(&self, _: &ShareAction, state: &Self::State) -> Option<ComputedLag> {
+        self.lag_if_reported(state)?;
+        Some(ComputedLag {
+            inputs: self.inputs(state)?,
+            backlog: model::properties::has_current_inputs(self, state).then(|| state.backlog()),
+        })
     }
 }

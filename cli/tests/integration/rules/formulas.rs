@@ -306,16 +306,32 @@ fn a_cap_is_never_tested_until_the_model_reaches_it() {
 }
 
 #[test]
-fn a_search_that_excuses_a_wrong_lag_tests_no_part() {
+fn an_excuse_hides_no_part_that_is_worse_than_the_recommended_formula() {
     // Only a deletion moves the log start offset, and a lag need not be exact after a deletion.
-    let part = "min(log_start_offset, 1)";
+    let part = "max(log_start_offset - start_offset, 0)";
     let line = format!(
-        "isrlab check share-lag --rule '{SHARE} + {part} - {part}' --condition deletion --records 2 --strict"
+        "isrlab check share-lag --rule '{SHARE} + {part}' --condition deletion --records 2 --allow monotone --allow rise-is-real"
     );
-    Lab::new()
-        .run_line(&line)
-        .code(3)
-        .out_has(&format!("Never tested: \"{part}\""));
+    Lab::new().run_line(&line).code(3).out_has(&format!(
+        "Never tested: \"{part}\" in custom (always 0, except where a wrong lag is excused)"
+    ));
+}
+
+#[test]
+fn a_part_that_a_deletion_has_tested_is_not_called_untested() {
+    let lab = Lab::with_files_of("cli/tests/formulas");
+    for (options, code) in [
+        ("naive.toml --property never-negative", 1),
+        ("naive.toml", 1),
+        ("clamp.toml --property never-negative", 0),
+        ("clamp.toml", 0),
+    ] {
+        lab.run_line(&format!(
+            "isrlab check share-lag --condition deletion --records 2 --strict --rule {options}"
+        ))
+        .code(code)
+        .out_lacks("Never tested");
+    }
 }
 
 #[test]
@@ -389,9 +405,9 @@ fn a_share_formula_is_searched_with_three_records_under_deletion() {
     );
     let check = "isrlab check share-lag --rule";
 
-    // Two records violate nothing, but leave parts of the formula untested.
+    // Two records violate nothing.
     lab.run_line(&format!("{check} floor.toml --records 2"))
-        .code(3);
+        .code(0);
     let out = lab.run_line(&format!("{check} floor.toml")).code(1).out;
     let sizes = "It has 2 records, but 3 records under deletion.";
     assert!(unwrapped(&out).contains(sizes), "{out}");
