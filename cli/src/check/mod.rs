@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
-use isrlab_checker::Verdict;
+use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{ModelCell, ModelCheckResults, SearchProgress};
 use isrlab_models::{CheckError, ModelRequest};
 use isrlab_reports::document::check::{
@@ -30,6 +30,7 @@ use itertools::Itertools;
 use next_commands::{counterexample_command, fuzz_command, trial_command};
 use serde_json::json;
 
+use crate::args::Format;
 use crate::progress::Display;
 use crate::report::{correct_page, unwritten, write_page};
 use crate::{interrupt, output};
@@ -80,6 +81,9 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let family = request.options().family();
     let name = family.name;
     let common = &args.options;
+    // The short text has no depths, and should not wait for them.
+    request.check.limits.measures_depth =
+        common.out.is_some() || common.output.verbose || common.output.format == Format::Json;
     if common.save.is_some() && !family.has_scenarios {
         return Err(RunError::refused(
             "--save: the simulator cannot replay this model; use --out DIR to write its counterexamples as text",
@@ -129,7 +133,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         checks.push(unwritten(error));
     }
     let folder_result = match &mut folder {
-        Some(folder) => write_folder(folder, &results, &checks, &view),
+        Some(folder) => write_folder(folder, &results, &common.search.properties, &checks, &view),
         None => Ok(None),
     };
     if let Err(error) = &folder_result {
@@ -161,14 +165,17 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 }
 
 /// Writes the files of `--out`. Returns the path of the most important scenario among them.
+///
+/// `named` are the properties of `--property`.
 fn write_folder(
     folder: &mut Folder,
     results: &ModelCheckResults,
+    named: &[String],
     checks: &[CheckTotal],
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
     folder.write("results.csv", &results_csv(results))?;
-    let files = counterexample_files(results);
+    let files = counterexample_files(results, named);
     for (name, content) in &files {
         folder.write(name, content)?;
     }
@@ -246,10 +253,18 @@ fn save(results: &ModelCheckResults, file: &Path) -> Result<PathBuf, RunError> {
 }
 
 /// Returns each counterexample as text, as JSON and, if the simulator can replay it, as a scenario.
-fn counterexample_files(results: &ModelCheckResults) -> Vec<(String, Vec<u8>)> {
+///
+/// Most probes have a counterexample by design. So a probe gets files only if it is `named`, or fails the check.
+fn counterexample_files(results: &ModelCheckResults, named: &[String]) -> Vec<(String, Vec<u8>)> {
+    let is_wanted = |cell: &&ModelCell| {
+        cell.kind != PropertyKind::Probe
+            || named.contains(&cell.property)
+            || results.is_failure(cell)
+    };
+
     let mut files = Vec::new();
     let mut taken_names = BTreeSet::new();
-    for cell in results.selected_cells() {
+    for cell in results.selected_cells().filter(is_wanted) {
         let Some(trace) = results.trace(cell) else {
             continue;
         };

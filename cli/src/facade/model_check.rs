@@ -32,7 +32,7 @@ pub struct ModelResults {
     pub checks: Vec<CheckTotal>,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
-    /// The bound, the number of states and the counterexamples of each search.
+    /// The bound, the number of states, the depth and the counterexamples of each search.
     pub reports: Vec<Report>,
 }
 
@@ -94,7 +94,10 @@ impl ModelCheck {
         let mut request = args.request(|_, _| ())?;
         request.check.gate = self.gate.clone();
         request.check.strict = self.strict;
-        request.check.limits = self.limits.clone();
+        request.check.limits = Limits {
+            measures_depth: true,
+            ..self.limits.clone()
+        };
 
         let results = request.run(&mut |_| ())?;
         let checks = results.checks(|trace| counterexample_text(trace, Detail::Story));

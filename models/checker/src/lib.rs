@@ -10,6 +10,7 @@
 //! This crate knows nothing about Kafka.
 
 mod counterexample;
+mod depth;
 mod describe;
 mod error;
 mod explore;

@@ -31,6 +31,9 @@ pub struct Limits {
     /// A small search uses only one, and so does a search with `max_states` or `until_violated`. With more, the hash of a
     /// state must cover all that the model reads. [`Checker::new`](crate::Checker::new) may then list the kinds of action in any order.
     pub threads: Option<Arc<AtomicUsize>>,
+    /// Whether a complete search on several threads also measures its [depth](crate::Report::depth), which takes
+    /// a second pass through the states. A search on one thread always has its depth.
+    pub measures_depth: bool,
 }
 
 impl Limits {

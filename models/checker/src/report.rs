@@ -116,9 +116,8 @@ pub struct Report {
     pub distinct_states: u64,
     /// Steps taken, including those to states that were already known.
     pub transitions: u64,
-    /// States on the longest of the shortest paths, the initial one included. Only one thread can measure
-    /// that, so it is `None` for a search that has used more, and no output shows it.
-    #[serde(skip)]
+    /// States on the longest of the shortest paths, the initial one included, as TLC counts them. If the search has
+    /// stopped, the model can be deeper. `None` if it was [not measured](crate::Limits::measures_depth).
     pub depth: Option<u32>,
     /// The limit that ended the search early; `None` if the search is complete.
     pub stopped: Option<StopReason>,

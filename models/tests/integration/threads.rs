@@ -6,8 +6,12 @@ use crate::command::results;
 
 /// Compares the JSON of a check on one and two threads. Returns whether the check has a violation.
 fn has_violation_on_any_threads(line: &str) -> bool {
-    let one = results(&format!("{line} --threads 1"));
+    let mut one = results(&format!("{line} --threads 1"));
     let two = results(&format!("{line} --threads 2"));
+    // The depths are not requested, so only a search on one thread has its own.
+    for (single, parallel) in one.reports.iter_mut().zip(&two.reports) {
+        single.depth = single.depth.filter(|_| parallel.depth.is_some());
+    }
     assert_eq!(
         serde_json::to_string(&one).unwrap(),
         serde_json::to_string(&two).unwrap()

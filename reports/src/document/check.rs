@@ -158,7 +158,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 /// Returns `results.csv`, with one row for each property of each model.
 pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
-                  counterexample_steps,premise_states,distinct_states\r\n";
+                  counterexample_steps,premise_states,distinct_states,depth\r\n";
     let mut writer = crate::table::format::writer(Vec::from(header));
 
     for cell in &results.matrix {
@@ -176,7 +176,7 @@ pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
             (cell.kind, cell.verdict, results.is_failure(cell)),
             (&cell.value, cell.unit, steps),
             (!property.is_checked_in_actions).then_some(property.premise_states),
-            report.distinct_states,
+            (report.distinct_states, report.depth),
         );
         writer
             .serialize(row)
@@ -626,6 +626,10 @@ fn searches(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
             TableCell::count(report.distinct_states)
         })
         .number("transitions", |report| TableCell::count(report.transitions))
+        .number("depth", |report| {
+            TableCell::number(report.depth.map(f64::from), count)
+        })
+        .help("States on the longest of the shortest paths")
         .text("search", |report| match &report.stopped {
             None => TableCell::from("complete"),
             Some(reason) => TableCell {

@@ -556,3 +556,39 @@ fn a_fault_does_not_excuse_a_formula_that_is_always_wrong() {
     let (code, out, _) = run("mirror-lag --rule end_offset-lro+1000 --condition gaps");
     assert_eq!(code, 1, "{out}");
 }
+
+#[test]
+fn a_folder_has_depths_and_only_the_counterexamples_of_named_probes() {
+    let lab = Lab::new();
+    let check = "isrlab check share-lag --profile end-minus-start --condition no-fault --out out";
+    let has_files_of = |property| lab.names("out").iter().any(|name| name.contains(property));
+
+    let got = lab
+        .run_line(&format!("{check} --format json"))
+        .code(1)
+        .json();
+    let rows = lab.rows("out/results.csv");
+    assert_eq!(
+        got["reports"][0]["depth"],
+        rows[0]["depth"].parse::<u32>().unwrap()
+    );
+    let mut probes = rows.iter().filter(|row| row["kind"] == "probe");
+    let probe = probes.find(|row| row["verdict"] == "violated").unwrap();
+    let probe = probe["property"].as_str();
+    assert!(has_files_of("exact") && !has_files_of(probe));
+
+    lab.run_line(&format!("{check} --property {probe}")).code(1);
+    assert!(has_files_of(probe));
+}
+
+#[test]
+fn a_search_that_stops_early_has_a_depth() {
+    let line = "isrlab check isr --profile pre-4485 --max-states 300 --format json";
+    let got = Lab::new().run_line(line).json();
+    let reports = got["reports"].as_array().unwrap();
+    assert!(
+        reports
+            .iter()
+            .any(|report| report["stopped"] == "max-states" && report["depth"].is_u64())
+    );
+}

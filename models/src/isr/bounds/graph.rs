@@ -125,6 +125,14 @@ impl Graph {
         Ok(())
     }
 
+    /// Returns the number of states on the longest of the shortest paths. That path leads to the last state.
+    pub(crate) fn depth(&self) -> u32 {
+        let parent = |&index: &usize| {
+            (index >= self.initial_count).then(|| self.parents[index].from as usize)
+        };
+        std::iter::successors(self.states.len().checked_sub(1), parent).count() as u32
+    }
+
     /// Returns the number of states that have their edges.
     fn explored(&self) -> usize {
         self.first_edge.len() - 1

@@ -54,7 +54,8 @@ impl Analysis<'_> {
         let undecided = |&counter| Finding::undecided(self.setting, counter);
         let mut findings: Vec<_> = self.counters.iter().map(undecided).collect();
 
-        let mut report = match self.explore(&mut findings, budget) {
+        let mut graph_depth = None;
+        let mut report = match self.explore(&mut findings, &mut graph_depth, budget) {
             Ok(bounds) => self.confirm(bounds, &mut findings, budget)?,
             Err(Stop::Mismatch(mismatch)) => return Err(mismatch),
             Err(Stop::Early(reason)) => Report {
@@ -66,23 +67,26 @@ impl Analysis<'_> {
         report.model = self.setting.to_string();
         if !report.is_complete() {
             report.distinct_states = budget.visited();
+            report.depth = report.depth.max(graph_depth);
         }
         Ok((report, findings))
     }
 
-    /// Grows the graph until it is complete, and returns its bounds. Adds the violations on the way to `findings`.
+    /// Grows the graph until it is complete, and returns its bounds. Adds the violations on the way to `findings`,
+    /// and stores the `depth` of each round.
     fn explore(
         &self,
         findings: &mut [Finding],
+        depth: &mut Option<u32>,
         budget: &SearchBudget<'_>,
     ) -> Result<Vec<(&'static Counter, Bound)>, Stop> {
         let max_states = self.max_states.min(budget.max_states());
         let mut graph = Graph::start(self.setting, max_states, budget).map_err(Stop::Early)?;
         let mut size = self.first_states;
         loop {
-            graph
-                .grow(size.min(max_states), budget)
-                .map_err(Stop::Early)?;
+            let grown = graph.grow(size.min(max_states), budget);
+            *depth = Some(graph.depth());
+            grown.map_err(Stop::Early)?;
             let bounds = self.bounds(&graph, budget).map_err(Stop::Early)?;
             self.add_violations(&bounds, findings, budget)
                 .map_err(Stop::Mismatch)?;
