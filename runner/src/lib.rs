@@ -19,7 +19,7 @@ pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating,
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
 pub use execution::real::{Disturbance, PredictionRow, Reproduction};
-pub use execution::results::{CellResult, PlanResults, Stop};
+pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};
 pub use execution::rounds::Rounds;
 pub use execution::run::{
     FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 
 use isrlab_protocol::formula::Formula;
 use isrlab_protocol::properties::lag::BACKLOG;
+use isrlab_sim::event::Drained;
 use isrlab_sim::summary::{LagCounts, ReaderSummary};
 use itertools::{Itertools, chain};
 
@@ -90,13 +91,14 @@ fn drawn(reader: &ReaderSummary) -> impl Iterator<Item = &(Formula, LagCounts)> 
 }
 
 /// Says where the first two lines end, because the axis cannot show a difference of one record.
+/// It also says if a lag was late in reaching 0, as the table of formulas does.
 fn last_lags(reader: &ReaderSummary) -> String {
     let mut clauses = drawn(reader).take(2).filter_map(|(formula, counts)| {
-        Some(format!(
-            "{} ends at {}",
-            formula.name(),
-            count(counts.last?)
-        ))
+        let name = formula.name();
+        Some(match (counts.last?, counts.drained) {
+            (0, Drained::Late) => format!("{name} reaches 0 late"),
+            (last, _) => format!("{name} ends at {}", count(last)),
+        })
     });
     clauses.join(", ")
 }

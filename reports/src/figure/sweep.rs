@@ -7,6 +7,8 @@
 //! The figures show one [`Estimate`] for each cell of the sweep ([`CellResult`]). [`ByPoint`] indexes the cells of a
 //! profile by the values of their keys.
 
+mod formulas;
+
 use isrlab_runner::{CellResult, CheckId, PlanResults, Statistic};
 use isrlab_sim::summary::metric::MetricUnit;
 use itertools::Itertools;
@@ -122,6 +124,11 @@ pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
 
     // The map of ISR behaviour comes first, except for the figures of metrics that exceed their limit.
     let mut ranked = vec![(Limit::Kept, regions(grid, own_point))];
+    ranked.extend(
+        formulas::figures(grid)
+            .into_iter()
+            .map(|figure| (Limit::Kept, Some(figure))),
+    );
     let mut differences = Vec::new();
     for metric in grid.metrics() {
         let format = |value| wording::value(metric, value);

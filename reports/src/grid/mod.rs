@@ -4,6 +4,7 @@
 //! key. With `a=1,2` and `b=x,y,z`, the point `[1, 0]` means `a=2` and `b=x`. A *cell* has the runs of one profile at
 //! one point, with all seeds.
 
+pub(crate) mod formulas;
 mod quantity;
 mod region;
 

@@ -29,7 +29,7 @@ pub struct ProfileComparison {
 }
 
 /// Writes the statistics of each metric, sorted by the metric's name.
-fn serialize_metrics<S: Serializer>(
+pub(super) fn serialize_metrics<S: Serializer>(
     metrics: &BTreeMap<Statistic, Pairs>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

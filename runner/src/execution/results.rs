@@ -4,6 +4,8 @@
 //! are added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
 //! checks of the whole command.
 
+mod formulas;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::Profile;
@@ -13,6 +15,7 @@ use isrlab_sim::summary::metric::Prominence;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
+pub use self::formulas::FormulaResult;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::digest::{FailedRuns, RunDigest};
 use crate::execution::estimates::{Moments, Quantiles};
@@ -98,6 +101,9 @@ pub struct CellResult {
     /// Each metric that has a value in some run, and each share of runs. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
     metrics: BTreeMap<Statistic, Moments>,
+    /// Each formula for the lag, if the plan [compares them](Plan::formula_metrics).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub formulas: Vec<FormulaResult>,
     /// The values of each metric, for its median. Only a plan with one cell keeps them, because they take much memory.
     #[serde(skip)]
     quantiles: BTreeMap<Statistic, Quantiles>,
@@ -233,6 +239,8 @@ impl CellResult {
                 self.quantiles.entry(metric).or_default().add(value);
             }
         }
+
+        formulas::add(&mut self.formulas, record, plan);
 
         let severity = Some(Severity::of(record, outcome));
         if severity > self.worst_severity {

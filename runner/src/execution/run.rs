@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_protocol::formula::{Formula, ReaderKind};
 use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::ExpectationObserver;
@@ -13,6 +14,7 @@ use isrlab_sim::event::{NoObserver, Observer, Tee};
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Subset};
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
+use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use super::throttle_lists::WithLists;
@@ -129,6 +131,8 @@ impl ProducerRecord {
 pub struct FormulaRecord {
     /// The name of the formula, such as `corrected-14112`.
     pub name: String,
+    /// The recommended formula for the same readers; `None` if the formula serves both mirrors and share groups.
+    pub baseline: Option<String>,
     /// The formula's values, in the order of [`Subset::formula_metrics`].
     pub metrics: Vec<Option<MetricValue>>,
 }
@@ -147,9 +151,28 @@ impl FormulaRecord {
             let metrics = Subset::formula_metrics()
                 .map(|metric| metric.value(&own))
                 .collect();
-            FormulaRecord { name, metrics }
+
+            let baseline = ReaderKind::ALL
+                .into_iter()
+                .filter(|&kind| cell.spec.lag.formulas(kind).contains(formula))
+                .map(Formula::recommended)
+                .filter(|recommended| formulas.contains(recommended))
+                .map(|recommended| recommended.name().to_owned())
+                .exactly_one()
+                .ok();
+            FormulaRecord {
+                name,
+                baseline,
+                metrics,
+            }
         });
         records.collect()
+    }
+
+    /// Returns the value of a metric in its unit; `None` if it has none.
+    pub(crate) fn value(&self, id: MetricId) -> Option<f64> {
+        let index = Subset::formula_metrics().position(|metric| metric.id == id)?;
+        self.metrics.get(index)?.map(MetricValue::as_f64)
     }
 }
 

@@ -19,7 +19,8 @@ const MEMBER_PAIRS_MAX: u64 = 2_000_000;
 /// About how often a run compares reported lags with backlogs. More checks are finer, but take longer.
 const LAG_CHECKS_PER_RUN: u64 = 1_000;
 
-// The defaults that `ShareGroup` documents.
+// The defaults that `ScenarioFile` and `ShareGroup` document.
+const DEFAULT_TOLERANCE: u32 = 100;
 const DEFAULT_DESCRIBE_INTERVAL_MS: u64 = 1_000;
 const DEFAULT_MAX_POLL_RECORDS: u32 = 500;
 
@@ -29,6 +30,11 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
         check_interval: super::round_up(blueprint.file.duration.0 / LAG_CHECKS_PER_RUN),
         sample_interval: blueprint.sample_every,
         last_sample: blueprint.file.duration.time(),
+        tolerance: blueprint
+            .file
+            .lag_tolerance
+            .unwrap_or(DEFAULT_TOLERANCE)
+            .into(),
         ..LagSpec::default()
     };
 

@@ -133,6 +133,10 @@ pub struct ScenarioFile {
     /// `linger.ms`. Default: `"1s"`.
     #[serde(rename = "outage.threshold")]
     pub outage_threshold: Option<NonZeroDuration>,
+    /// The reported lag of a mirror or share group is wrong while it differs from the backlog by more than this many
+    /// records. `reported_lag_wrong_ms` measures that time. Default: `100`.
+    #[serde(rename = "lag.tolerance")]
+    pub lag_tolerance: Option<u32>,
     /// With `random`, the seed decides when each [periodic timer](limits.md#timers) first fires. With
     /// `fixed`, they start with the run. Default: `"random"`.
     #[serde(rename = "timer.phases")]

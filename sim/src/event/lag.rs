@@ -42,7 +42,7 @@ pub struct LagSample<'a> {
     /// The rises of the reported lag beyond the new records, counted since time 0.
     #[serde(skip)]
     pub rises: ExcessRises,
-    /// The worst report for an empty backlog since time 0.
+    /// The reports for an empty backlog since time 0.
     #[serde(skip)]
     pub drained: Drained,
     /// The reader's state at the sampling time.
@@ -83,9 +83,11 @@ pub enum Drained {
     NotTested,
     /// The formula always reported 0.
     Zero,
-    /// The formula reported an unknown lag at least once, and otherwise 0.
+    /// The formula reported another lag or none, but has reached 0 since.
+    Late,
+    /// The latest such lag was unknown, and the formula has not reported 0 since.
     Unknown,
-    /// The report that was farthest from 0, in records.
+    /// The latest such lag in records. The formula has not reported 0 since.
     Stays(i64),
 }
 
@@ -95,8 +97,9 @@ impl Drained {
         std::cmp::max_by_key(self, other, |result| match result {
             Drained::NotTested => (0, 0),
             Drained::Zero => (1, 0),
-            Drained::Unknown => (2, 0),
-            Drained::Stays(lag) => (3, lag.unsigned_abs()),
+            Drained::Late => (2, 0),
+            Drained::Unknown => (3, 0),
+            Drained::Stays(lag) => (4, lag.unsigned_abs()),
         })
     }
 }

@@ -197,7 +197,8 @@ impl Monitor {
         }
 
         if timer != LagTimer::Sample {
-            self.stats.summarise_lags(spec, &self.tracker, view);
+            self.stats
+                .summarise_lags(spec, &self.tracker, view, out.now);
         }
     }
 

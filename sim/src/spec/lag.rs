@@ -27,6 +27,8 @@ pub struct LagSpec {
     pub partition_interval: SimDuration,
     /// The time of one more sample: the end of the scenario. A trace that stops earlier has none.
     pub last_sample: SimTime,
+    /// A reported lag is *wrong* while it differs from the backlog by more than this many records.
+    pub tolerance: u64,
     /// MirrorMaker 2's source connectors.
     pub mirrors: Vec<MirrorSpec>,
     /// The share groups (KIP-932).

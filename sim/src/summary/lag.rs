@@ -37,6 +37,10 @@ pub struct LagCounts {
     pub below_max: i64,
     /// The largest amount by which a report was too high, or 0.
     pub above_max: i64,
+    /// The time in which the lag was [wrong](crate::spec::LagSpec::tolerance). Of several readers, the longest.
+    pub wrong_time: SimDuration,
+    /// Whether the lag was still wrong at the last check.
+    pub is_wrong: bool,
     /// The rises of the lag beyond the new records, over all partitions.
     pub rises: ExcessRises,
     /// The lag that was reported after a backlog was gone, in the worst partition.
@@ -338,5 +342,7 @@ impl LagCounts {
         self.max_with_unreported = self.max_with_unreported.max(other.max_with_unreported);
         self.below_max = self.below_max.max(other.below_max);
         self.above_max = self.above_max.max(other.above_max);
+        self.wrong_time = self.wrong_time.max(other.wrong_time);
+        self.is_wrong |= other.is_wrong;
     }
 }

@@ -7,3 +7,4 @@ mod invariants;
 mod option;
 mod trial;
 mod verdicts;
+mod wrong_lag;

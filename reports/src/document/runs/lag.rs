@@ -464,20 +464,23 @@ fn compare_formulas(run: &RunDetails, kind: ReaderKind) -> Option<Vec<String>> {
             "{subject}the recommended formula is {name}: {}",
             recommended.text()
         ),
-        format!("with a backlog of up to {peak}, {name} {}", judged(counts)),
+        format!(
+            "with a backlog of up to {peak}, {name} {}",
+            judged(counts, shows_wrong_time(run))
+        ),
     ];
     for (formula, counts) in others {
         clauses.push(format!(
             "{subject}the formula {} {}",
             formula.name(),
-            judged(counts)
+            judged(counts, shows_wrong_time(run))
         ));
     }
     Some(clauses)
 }
 
-/// Returns a phrase such as `is off by up to 1,601 and does not reach 0`.
-fn judged(counts: &LagCounts) -> String {
+/// Returns a phrase such as `is off by up to 1,601, is wrong for 22.00 s and reaches 0 late`.
+fn judged(counts: &LagCounts, has_wrong_time: bool) -> String {
     if counts.max.is_none() {
         return "never has a value".into();
     }
@@ -486,13 +489,31 @@ fn judged(counts: &LagCounts) -> String {
         0 => "is exact".to_owned(),
         records => format!("is off by up to {}", count(records)),
     };
+    let wrong = (has_wrong_time && !counts.wrong_time.is_zero())
+        .then(|| format!("is wrong for {}", wrong_time(counts).text));
     let rise = (counts.rises.alone > 0).then(|| "rises while the backlog does not".to_owned());
     let end = match counts.drained {
         Drained::NotTested => None,
         Drained::Zero => Some("reaches 0".to_owned()),
-        Drained::Unknown | Drained::Stays(_) => Some("does not reach 0".to_owned()),
+        Drained::Late => Some("reaches 0 late".to_owned()),
+        stays => Some(format!("{} without a backlog", reaches_zero(stays))),
     };
-    human::listed(chain!([error], rise, end))
+    human::listed(chain!([error], wrong, rise, end))
+}
+
+/// Shows the time in which the lag was wrong, or a dash if none was reported.
+fn wrong_time(counts: &LagCounts) -> TableCell {
+    let wrong_ms = counts.max.map(|_| ms(counts.wrong_time.as_nanos()));
+    TableCell::number(wrong_ms, human::measured)
+}
+
+/// Whether a run shows the time with a wrong lag, which tells a user's formula from the recommended one.
+/// The built-in formulas already differ in their errors.
+fn shows_wrong_time(run: &RunDetails) -> bool {
+    let readers = run.end_of_load().lag.readers.values();
+    let mut formulas = readers.flat_map(|reader| &reader.formulas);
+    !run.spec.lag.own_formulas.is_empty()
+        && formulas.any(|(_, counts)| !counts.wrong_time.is_zero())
 }
 
 /// Formats the range of the errors, such as `-2 to +96`.
@@ -522,13 +543,14 @@ fn reaches_zero(drained: Drained) -> String {
     match drained {
         Drained::NotTested => "not tested".into(),
         Drained::Zero => "yes".into(),
+        Drained::Late => "late".into(),
         Drained::Unknown => "stays unknown".into(),
         Drained::Stays(lag) => format!("stays at {}", count(lag)),
     }
 }
 
 /// Returns the row of one formula in the table of [`comparison`].
-fn formula_row(formula: &Formula, counts: &LagCounts) -> [TableCell; 5] {
+fn formula_row(formula: &Formula, counts: &LagCounts, has_wrong_time: bool) -> [TableCell; 6] {
     let text = match formula {
         Formula::Mirror(MirrorFormula::Flushed) => formula.text().replace("lro", "flushed lro"),
         _ => formula.text().to_owned(),
@@ -540,6 +562,11 @@ fn formula_row(formula: &Formula, counts: &LagCounts) -> [TableCell; 5] {
         },
         text.into(),
         errors(counts).into(),
+        if has_wrong_time {
+            wrong_time(counts)
+        } else {
+            TableCell::default()
+        },
         monotone(counts.rises).into(),
         reaches_zero(counts.drained).into(),
     ]
@@ -551,9 +578,11 @@ pub(crate) fn comparison(results: &PlanResults, details: &Details) -> Vec<Block>
         "formula",
         "reported lag",
         "error",
+        "wrong for",
         "beyond new records",
         "reaches 0",
     ];
+    let wrong_run = details.runs.iter().find(|run| shows_wrong_time(run));
 
     let mut blocks = Vec::new();
     for kind in ReaderKind::ALL {
@@ -562,7 +591,7 @@ pub(crate) fn comparison(results: &PlanResults, details: &Details) -> Vec<Block>
                 formulas(run, kind)
                     .into_iter()
                     .filter(|(formula, _)| is_wanted(formula))
-                    .map(|(formula, counts)| formula_row(formula, &counts))
+                    .map(|(formula, counts)| formula_row(formula, &counts, wrong_run.is_some()))
                     .collect()
             })
         };
@@ -587,9 +616,14 @@ pub(crate) fn comparison(results: &PlanResults, details: &Details) -> Vec<Block>
     }
 
     if !blocks.is_empty() {
+        blocks.extend([definition(results, BACKLOG), Block::note(ERROR)]);
+        blocks.extend(wrong_run.map(|run| {
+            let tolerance = human::counted(run.spec.lag.tolerance, "record");
+            Block::Note(format!(
+                "A lag is wrong while it is off by over {tolerance} (lag.tolerance)."
+            ))
+        }));
         blocks.extend([
-            definition(results, BACKLOG),
-            Block::note(ERROR),
             definition(
                 results,
                 "Even a correct formula has some error, because the backlog changes between two reports.",

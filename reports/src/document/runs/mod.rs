@@ -12,6 +12,7 @@ mod cells;
 mod checks;
 mod clients;
 mod differences;
+mod formulas;
 mod grids;
 mod incidents;
 mod lag;
@@ -72,7 +73,10 @@ pub fn replay(
     events.blocks.splice(..0, answers);
 
     let mut sections = tables(results, table, details, subject);
-    sections.splice(1..1, [subjects::section(results), events]);
+    sections.splice(
+        1..1,
+        [subjects::section(results), formulas::section(&grid), events],
+    );
     sections.extend([
         Section::new(
             "bottlenecks",
@@ -106,6 +110,7 @@ pub fn sweep(
     let sections = vec![
         table.without_title_in_text(),
         subjects::section(results),
+        formulas::section(&grid),
         events(results, failed_run),
     ];
     let mut document = simulated(&grid, sections, figures, folder);

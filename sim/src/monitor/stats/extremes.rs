@@ -2,9 +2,10 @@
 //!
 //! The *backlog* is the true number of unprocessed records, and each formula *reports* a lag as its estimate. Both
 //! are summed over the partitions. A formula's extremes are its lowest and highest lag, and how far that was below
-//! and above the backlog. A partition without a report is left out on both sides.
+//! and above the backlog. The time in which it was wrong is counted with them. A partition without a report is left
+//! out on both sides.
 
-use crate::engine::SimTime;
+use crate::engine::{SimDuration, SimTime};
 use crate::summary::{LagCounts, ReaderSummary};
 
 /// A number of records, and its highest value so far.
@@ -28,8 +29,9 @@ struct Reported {
 }
 
 impl Reported {
-    /// Returns the extremes, including the current report. `total_backlog` is that of all partitions.
-    fn extremes(&self, total_backlog: i64) -> LagCounts {
+    /// Returns the extremes, including the current report, which has `lasted` this long.
+    /// `total_backlog` is the backlog of all partitions.
+    fn extremes(&self, total_backlog: i64, tolerance: u64, lasted: SimDuration) -> LagCounts {
         let mut counts = self.earlier;
         let lag = self.sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64;
         let unreported = total_backlog - self.backlog;
@@ -43,6 +45,11 @@ impl Reported {
             counts.max = counts.max.max(Some(lag));
             counts.below_max = counts.below_max.max(self.backlog.saturating_sub(lag));
             counts.above_max = counts.above_max.max(lag.saturating_sub(self.backlog));
+        }
+
+        counts.is_wrong = lag.abs_diff(self.backlog) > tolerance;
+        if counts.is_wrong {
+            counts.wrong_time += lasted;
         }
         counts
     }
@@ -65,10 +72,12 @@ pub(super) struct Extremes {
     /// The lag by each formula.
     reported: Vec<Reported>,
     changed_at: SimTime,
+    /// See [`LagSpec::tolerance`](crate::spec::LagSpec::tolerance).
+    tolerance: u64,
 }
 
 impl Extremes {
-    pub(super) fn new(partitions: usize, formulas: usize) -> Self {
+    pub(super) fn new(partitions: usize, formulas: usize, tolerance: u64) -> Self {
         let empty = PartitionLags {
             backlog: Gauge::default(),
             reported: vec![None; formulas],
@@ -76,6 +85,7 @@ impl Extremes {
         Extremes {
             partitions: vec![empty; partitions],
             reported: vec![Reported::default(); formulas],
+            tolerance,
             ..Extremes::default()
         }
     }
@@ -83,8 +93,9 @@ impl Extremes {
     /// Counts the current reports before a change, unless they lasted no time. Nobody could read those.
     fn advance(&mut self, now: SimTime) {
         if self.changed_at < now {
+            let lasted = now - self.changed_at;
             for formula in &mut self.reported {
-                formula.earlier = formula.extremes(self.backlog.value);
+                formula.earlier = formula.extremes(self.backlog.value, self.tolerance, lasted);
             }
         }
         self.changed_at = now;
@@ -134,20 +145,23 @@ impl Extremes {
         }
     }
 
-    /// Writes the extremes so far into a reader's summary.
-    pub(super) fn copy_to(&self, reader: &mut ReaderSummary) {
+    /// Writes the extremes until `now` into a reader's summary.
+    pub(super) fn copy_to(&self, reader: &mut ReaderSummary, now: SimTime) {
         reader.backlog.records_max = self.backlog.max;
         for (partition, lags) in reader.partitions.iter_mut().zip(&self.partitions) {
             partition.backlog.records_max = lags.backlog.max;
         }
 
         for ((_, counts), formula) in reader.formulas.iter_mut().zip(&self.reported) {
-            let extremes = formula.extremes(self.backlog.value);
+            let extremes =
+                formula.extremes(self.backlog.value, self.tolerance, now - self.changed_at);
             counts.min = extremes.min;
             counts.max = extremes.max;
             counts.max_with_unreported = extremes.max_with_unreported;
             counts.below_max = extremes.below_max;
             counts.above_max = extremes.above_max;
+            counts.wrong_time = extremes.wrong_time;
+            counts.is_wrong = extremes.is_wrong;
         }
     }
 }

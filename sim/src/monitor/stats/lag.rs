@@ -34,7 +34,13 @@ pub(crate) struct Lags {
 
 impl Lags {
     pub(super) fn new(spec: &ClusterSpec, tracker: &Tracker) -> Self {
-        let extremes = |partitions, kind| Extremes::new(partitions, spec.lag.formulas(kind).len());
+        let extremes = |partitions, kind| {
+            Extremes::new(
+                partitions,
+                spec.lag.formulas(kind).len(),
+                spec.lag.tolerance,
+            )
+        };
         let mirrors = spec.lag.mirrors.iter();
         let groups = spec.lag.share_groups.iter();
         let mut lags = Lags {
@@ -170,10 +176,11 @@ impl Lags {
         tracker: &Tracker,
         view: &View<'_>,
         summary: &mut LagSummary,
+        now: SimTime,
     ) {
         let mut store = |name: &str, extremes: &Extremes| {
             if let Some(reader) = summary.readers.get_mut(name) {
-                extremes.copy_to(reader);
+                extremes.copy_to(reader, now);
             }
         };
         for (mirror, extremes) in spec.lag.mirrors.iter().zip(&self.mirrors) {

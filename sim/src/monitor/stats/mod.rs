@@ -174,9 +174,10 @@ impl Stats {
         spec: &ClusterSpec,
         tracker: &Tracker,
         view: &View<'_>,
+        now: SimTime,
     ) {
         self.lags
-            .summarise(spec, tracker, view, &mut self.totals.lag);
+            .summarise(spec, tracker, view, &mut self.totals.lag, now);
     }
 
     /// Names the first reader that is [falling behind](crate::summary::Backlog::is_falling_behind).
@@ -215,7 +216,8 @@ impl Stats {
         now: SimTime,
     ) {
         let ClusterState { spec, view, .. } = cluster;
-        self.lags.summarise(spec, tracker, view, &mut summary.lag);
+        self.lags
+            .summarise(spec, tracker, view, &mut summary.lag, now);
 
         // An extra reading would change the growth that later readings show, so copies take it.
         let mut backlog = self.backlog.clone();

@@ -297,6 +297,15 @@ pub(super) fn time_without_lag(counts: LagCounts) -> Option<MetricReading> {
     )
 }
 
+/// Reads the time with a wrong lag, which rises until the lag is right again. `None` if no lag was reported.
+pub(super) fn time_with_wrong_lag(counts: LagCounts) -> Option<MetricReading> {
+    counts.max?;
+    gauge(
+        MetricValue::Nanos(counts.wrong_time.as_nanos()),
+        counts.is_wrong,
+    )
+}
+
 /// Reads the most records that one of the backlogs ever had. It counts as rising while a reader is falling behind.
 pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<MetricReading> {
     let mut records_max = 0;

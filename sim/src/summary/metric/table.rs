@@ -782,6 +782,13 @@ metrics! {
         read: |run| signed(run.lag.reported().tested_rises()?.max),
         doc: "Largest rise of a partition's reported lag beyond the new records, in records.",
     }
+    ReportedLagWrongMs {
+        name: "reported_lag_wrong_ms", label: "time with a wrong lag", prominence: Detail,
+        unit: Milliseconds, over_seeds: Mean, read_at: EndOfLoad,
+        needs: Formulas, on_real_brokers: Unobserved, premise: LAG_REPORTED,
+        read: |run| time_with_wrong_lag(run.lag.reported()),
+        doc: "Time with a wrong lag: the reported lag differed from the backlog by more than `lag.tolerance` records. Of several readers, the longest total.",
+    }
 
     // The records of mirrors
     MirrorRecordsDuplicated {

@@ -163,9 +163,7 @@ impl MirrorRecord {
             && committable.is_some()
             && state.task.position() == end
             && (formula != MirrorFormula::Flushed || state.flushed_offset == committable);
-        if is_drained {
-            reports.count_drained();
-        }
+        reports.count_zero(is_drained);
 
         let excuse = |property| self.excuses.of(property, formula, has_setback);
         if let Some(rise) = rise {

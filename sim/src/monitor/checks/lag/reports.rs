@@ -75,7 +75,7 @@ pub(super) struct Reports {
     pub previous: Option<KnownLag>,
     /// The rises of the lag beyond the new records.
     pub rises: ExcessRises,
-    /// The worst lag that was reported without a backlog.
+    /// The lags that were reported without a backlog.
     pub drained: Drained,
     /// For an own formula, the first violation of each guarantee.
     pub violations: Vec<FormulaViolation>,
@@ -114,13 +114,15 @@ impl Reports {
         Some(counts)
     }
 
-    /// Records that the current lag was computed from current inputs, and without a backlog.
-    pub(super) fn count_drained(&mut self) {
-        self.drained = self.drained.worse(match self.lag {
-            None => Drained::Unknown,
-            Some(0) => Drained::Zero,
-            Some(lag) => Drained::Stays(lag),
-        });
+    /// Records whether a new lag has reached 0. It `is_drained` if it has current inputs, and no backlog.
+    pub(super) fn count_zero(&mut self, is_drained: bool) {
+        self.drained = match (self.drained, self.lag) {
+            (Drained::Unknown | Drained::Stays(_), Some(0)) => Drained::Late,
+            (earlier, _) if !is_drained => earlier,
+            (earlier, Some(0)) => earlier.worse(Drained::Zero),
+            (_, Some(lag)) => Drained::Stays(lag),
+            (_, None) => Drained::Unknown,
+        };
     }
 
     /// Whether the formula must keep every guarantee. Each other one breaks some without any fault.
@@ -220,5 +222,25 @@ mod tests {
         assert_eq!(rise(8, 13, 0), Some((0, 0)));
         assert_eq!(rise(10, 13, 1), Some((1, 0)));
         assert_eq!(rise(11, 13, 1), Some((1, 1)));
+    }
+
+    #[test]
+    fn a_lag_stays_only_until_it_is_0() {
+        let mut reports = Reports::new(Formula::Mirror(MirrorFormula::Flushed));
+        for (lag, is_drained, expected) in [
+            (Some(0), false, Drained::NotTested),
+            (Some(0), true, Drained::Zero),
+            (Some(9), true, Drained::Stays(9)),
+            (Some(2), true, Drained::Stays(2)),
+            (Some(5), false, Drained::Stays(2)),
+            (Some(0), false, Drained::Late),
+            (None, true, Drained::Unknown),
+            (Some(0), true, Drained::Late),
+            (Some(0), true, Drained::Late),
+        ] {
+            reports.lag = lag;
+            reports.count_zero(is_drained);
+            assert_eq!(reports.drained, expected);
+        }
     }
 }

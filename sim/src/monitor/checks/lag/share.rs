@@ -385,7 +385,7 @@ impl ShareRecord {
                 // A group that has a start offset should also have a lag.
                 if is_drained && inputs.start_offset.is_some() && self.settings.rules.reports_lag()
                 {
-                    reports.count_drained();
+                    reports.count_zero(is_drained);
                     // This suspect explains only the missing lag, so it applies to this one check.
                     round.suspect = suspected_cause(Clue::ShareLagMissing);
                     let excuse = version_excuse.or(self.excuses.of(ReachesZero));
@@ -397,9 +397,7 @@ impl ShareRecord {
             };
 
             let rise = reports.count_rise(LagReport { lag, end }, setbacks);
-            if is_drained {
-                reports.count_drained();
-            }
+            reports.count_zero(is_drained);
             if !reports.promises_all() {
                 continue;
             }
