@@ -9,8 +9,9 @@ use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
 use crate::paths;
 use crate::play::PlayArgs;
+use crate::repeat::ReplayCommand;
 use crate::reproduce::ReproduceArgs;
-use crate::runs::{ReplayArgs, SweepArgs};
+use crate::runs::SweepArgs;
 use crate::shrink::ShrinkArgs;
 use crate::trace::TraceArgs;
 
@@ -111,9 +112,9 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Simulate a scenario: a cluster with its load and faults
+    /// Simulate a scenario: a cluster with its load and faults. Or repeat a folder of results
     #[command(after_help = EXIT_CODES)]
-    Replay(ReplayArgs),
+    Replay(Box<ReplayCommand>),
     /// Run a scenario with many combinations of settings and seeds
     #[command(after_help = EXIT_CODES)]
     Sweep(Box<SweepArgs>),

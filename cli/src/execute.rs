@@ -12,7 +12,7 @@ use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::human;
 use isrlab_reports::run_log::Details;
 use isrlab_reports::table::{Identity, RunTables, write_checks, write_map};
-use isrlab_runner::folder::{Folder, Manifest, REPORT_FILE};
+use isrlab_runner::folder::{Folder, Manifest, Original, PLAN_FILE, REPORT_FILE};
 use isrlab_runner::{
     Control, ExitCode, Finished, Parts, Plan, PlanResults, Rounds, RunError, RunRecord, Seeds, dask,
 };
@@ -48,6 +48,12 @@ pub(crate) struct RunArgs {
     threads: Option<NonZeroUsize>,
     #[command(flatten)]
     pub output: OutputOptions,
+    /// The folder whose command is repeated, if any.
+    #[arg(skip)]
+    original: Option<Original>,
+    /// The output folder of a repetition that keeps no files. It needs its tables for the comparison.
+    #[arg(skip)]
+    scratch: Option<TempDir>,
 }
 
 #[derive(Debug, Args)]
@@ -86,13 +92,34 @@ impl RunArgs {
                 first: self.input.seed.unwrap_or(scenario.seed()),
                 count: seeds,
             },
-            threads: self
-                .threads
-                .map_or_else(isrlab_runner::cores, NonZeroUsize::get),
+            threads: self.threads(),
             strict: self.strict,
             gate: self.gate.to_gate(),
             ..Plan::replay(scenario, self.input.reference())
         }
+    }
+
+    pub(crate) fn threads(&self) -> usize {
+        self.threads
+            .map_or_else(isrlab_runner::cores, NonZeroUsize::get)
+    }
+
+    /// Returns the options for a repetition of the `original` folder. Its default output is `isrlab-out/NAME-repeat`.
+    pub(crate) fn repeating(mut self, original: Original) -> Result<Self, RunError> {
+        if self.out.is_none()
+            && !self.no_files
+            && paths::check_output(&repeat_folder(&original)).is_err()
+        {
+            self.output.note("note: no files are kept, because isrlab-out would be in the repeated folder; choose another with --out");
+            self.no_files = true;
+        }
+        if self.no_files {
+            let scratch = self.scratch.insert(temporary_folder()?);
+            self.out = Some(scratch.path().to_owned());
+            self.no_files = false;
+        }
+        self.original = Some(original);
+        Ok(self)
     }
 
     /// Claims `--out`, or else the scenario's default folder with `suffix`; `None` with `--no-files`.
@@ -124,7 +151,10 @@ impl RunArgs {
         };
 
         // A protected default folder is skipped in favour of `NAME-2`, `NAME-3` and so on.
-        let default = format!("{}{suffix}", default_folder(&plan.scenario).display());
+        let default = match &self.original {
+            Some(original) => repeat_folder(original).display().to_string(),
+            None => format!("{}{suffix}", default_folder(&plan.scenario).display()),
+        };
         let numbered = (2..).map(|number| format!("{default}-{number}").into());
         let mut defaults = std::iter::once(PathBuf::from(&default)).chain(numbered);
         let path = match &self.out {
@@ -198,6 +228,7 @@ impl RunArgs {
         }
 
         let complete_document = |results: &PlanResults, folder: Option<&Folder>| {
+            let folder = folder.filter(|_| self.scratch.is_none());
             let mut document = build_document(results, &figures, folder);
             document.notes = output::input_notes();
             if let Some(folder) = folder {
@@ -205,10 +236,13 @@ impl RunArgs {
             }
             document
         };
-        let document = complete_document(&results, folder.as_ref());
+        let mut document = complete_document(&results, folder.as_ref());
         let code_on_page = results.outcome().exit_code();
         if let Some(folder) = &mut folder {
-            folder.write("plan.json", results.plan.to_json().as_bytes())?;
+            folder.write(
+                PLAN_FILE,
+                results.plan.to_file(output::input_notes()).as_bytes(),
+            )?;
             let is_finished = results.is_complete() && !interrupt::is_caught();
             if is_finished {
                 // The command can have changed: a finished search names its `--seeds` in place of its `--budget`.
@@ -220,13 +254,20 @@ impl RunArgs {
                 &document.page(),
                 is_finished.then_some(code_on_page),
             )?;
+
+            // No file mentions the comparison, so that a repetition has the same bytes.
+            if is_finished && let Some(original) = &self.original {
+                document.add_repetition(original, folder, &mut results.checks);
+            }
         }
 
+        let mut folder = folder.filter(|_| self.scratch.is_none());
+        let code_before_report = results.outcome().exit_code();
         let data = json!({ "event_limit_reached_ns": details.cut_at() });
         let code = self
             .output
             .report_runs(document, &mut results, folder.as_ref(), data);
-        if code != code_on_page
+        if code != code_before_report
             && let Some(folder) = &mut folder
         {
             let page = complete_document(&results, Some(folder)).page();
@@ -241,9 +282,19 @@ pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<Tem
     if let Some(folder) = folder {
         return Ok((folder.parts()?, None));
     }
-    let temporary =
-        tempfile::tempdir().map_err(RunError::io("create a folder in", &std::env::temp_dir()))?;
+    let temporary = temporary_folder()?;
     Ok((temporary.path().to_owned(), Some(temporary)))
+}
+
+fn temporary_folder() -> Result<TempDir, RunError> {
+    tempfile::tempdir().map_err(RunError::io("create a folder in", &std::env::temp_dir()))
+}
+
+/// Returns the default folder of a repetition. It has the name of the `original`, and so never is that folder.
+fn repeat_folder(original: &Original) -> PathBuf {
+    let path = paths::resolve(&original.path);
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    format!("isrlab-out/{name}-repeat").into()
 }
 
 /// The records of the finished runs, as they are read from their parts.

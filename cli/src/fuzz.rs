@@ -92,10 +92,13 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
     Ok(Fuzzer::new(plan, budget, shrinking))
 }
 
-/// Does the search, saves its examples, and reports the results.
+/// Sets up a search, and runs it.
 pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
-    let fuzzer = fuzzer(args)?;
-    let options = &args.run;
+    run(&args.run, &fuzzer(args)?, &args.remote)
+}
+
+/// Does the search, saves its examples, and reports the results.
+pub(crate) fn run(options: &RunArgs, fuzzer: &Fuzzer, remote: &Remote) -> Result<ExitCode, Error> {
     let plan = &fuzzer.plan;
     let budget = fuzzer.budget;
 
@@ -115,8 +118,8 @@ pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
         let progress = &|current: &PlanProgress| progress(&PlanProgress { budget, ..*current });
         let (path, _temporary) = parts_path(folder.as_ref())?;
         let parts = options.open_parts(plan, &path, Control { stop, progress })?;
-        let mut results = if args.remote.on.is_some() {
-            dask::Session::new(args.remote.scheduler.as_deref()).run(&parts)?;
+        let mut results = if remote.on.is_some() {
+            dask::Session::new(remote.scheduler.as_deref()).run(&parts)?;
             fuzzer.results(&parts)?
         } else {
             fuzzer.run(&parts)?

@@ -18,6 +18,7 @@ mod output;
 mod paths;
 mod play;
 mod progress;
+mod repeat;
 mod report;
 mod reproduce;
 mod runs;
@@ -48,7 +49,7 @@ fn main() -> std::process::ExitCode {
 
     let is_shrink = matches!(cli.command, Command::Shrink(_));
     let result = match paths::check_arguments(options, is_shrink) {
-        Ok(()) => run(cli.command),
+        Ok(()) => run(cli.command, options),
         Err(error) => Err(error.into()),
     };
     let code = result.unwrap_or_else(|error| report_failure(&error, options));
@@ -75,11 +76,11 @@ fn report_failure(error: &output::Error, options: &ArgMatches) -> ExitCode {
     code
 }
 
-fn run(command: Command) -> Result<ExitCode, output::Error> {
+fn run(command: Command, options: &ArgMatches) -> Result<ExitCode, output::Error> {
     Ok(match command {
         Command::Check(command) => check::check(&command)?,
         Command::Explore(args) => check::explore(&args)?,
-        Command::Replay(args) => runs::replay(&args)?,
+        Command::Replay(args) => repeat::replay(*args, options)?,
         Command::Sweep(args) => runs::sweep(&args)?,
         Command::Fuzz(args) => fuzz::fuzz(&args)?,
         Command::Shrink(args) => shrink::shrink(&args)?,

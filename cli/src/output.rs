@@ -150,10 +150,12 @@ pub(crate) fn note(message: &str) {
 /// The notes that [`input_note`] has printed, in order.
 static INPUT_NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-/// Prints a note on the input, such as an ignored setting, and keeps it for the report.
+/// Prints a note on the input, such as an ignored setting, and keeps it for the report. A note appears once.
 pub(crate) fn input_note(text: &str) {
-    note(&format!("note: {text}"));
-    keep_input_note(text);
+    if !input_notes().iter().any(|earlier| earlier == text) {
+        note(&format!("note: {text}"));
+        keep_input_note(text);
+    }
 }
 
 /// Keeps a note on the input for the report, without printing it.

@@ -1,6 +1,6 @@
 //! Checks the paths that a command writes to. This prevents two accidents:
 //!
-//! - An output replaces an input, or another file of the user.
+//! - An output replaces an input or another file of the user, or changes the folder that is repeated.
 //! - A command fails, and CI reads the JUnit report of an earlier one.
 
 use std::fs::File;
@@ -15,6 +15,8 @@ use isrlab_scenarios::library;
 
 /// The canonical paths of the files and folders that the command reads.
 static INPUTS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+/// The canonical path of the result folder that the command line names instead of a scenario.
+static REPEATED: OnceLock<PathBuf> = OnceLock::new();
 /// The outputs that the command line names.
 static OUTPUTS: OnceLock<Vec<PathBuf>> = OnceLock::new();
 
@@ -34,6 +36,11 @@ pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(
         values.flatten().map(PathBuf::from).collect()
     };
     OUTPUTS.get_or_init(|| paths(outputs));
+    if let [scenario] = &paths(&["scenario"])[..]
+        && let Some(folder) = scenario.to_str().and_then(as_folder)
+    {
+        REPEATED.get_or_init(|| resolve(folder));
+    }
 
     if let [junit] = &paths(&["junit"])[..]
         && let [out] = &paths(&["out"])[..]
@@ -67,6 +74,12 @@ pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(
     Ok(())
 }
 
+/// Returns the folder that stands in place of a scenario. The name of a built-in scenario is no folder.
+pub(crate) fn as_folder(reference: &str) -> Option<&Path> {
+    let is_built_in = library().iter().any(|entry| entry.name == reference);
+    Some(Path::new(reference)).filter(|path| !is_built_in && path.is_dir())
+}
+
 /// Fails if `output` is an input. Without `force`, also fails if it is any other file of the user.
 pub(crate) fn check_file(output: &Path, kind: OutputKind, force: bool) -> Result<(), RunError> {
     check_output(output)?;
@@ -87,9 +100,19 @@ pub(crate) fn add_inputs(paths: impl Iterator<Item = PathBuf>) -> Result<(), Run
         .try_for_each(|path| check_output(path))
 }
 
-/// Fails if `output` is an input, or contains one.
+/// Fails if `output` is an input, or contains one. Also fails if it overlaps the folder that is repeated.
 pub(crate) fn check_output(output: &Path) -> Result<(), RunError> {
     let resolved = resolve(output);
+    if let Some(folder) = REPEATED.get()
+        && (resolved.starts_with(folder) || folder.starts_with(&resolved))
+    {
+        return Err(RunError::refused(format!(
+            "writing {} would change the input folder {}; choose an output outside it",
+            output.display(),
+            folder.display()
+        )));
+    }
+
     let inputs = INPUTS.lock().expect("no holder panics");
     match inputs.iter().find(|input| input.starts_with(&resolved)) {
         None => Ok(()),
@@ -102,7 +125,7 @@ pub(crate) fn check_output(output: &Path) -> Result<(), RunError> {
 }
 
 /// Resolves links and `..` in a path whose folders may not exist yet.
-fn resolve(path: &Path) -> PathBuf {
+pub(crate) fn resolve(path: &Path) -> PathBuf {
     let mut resolved = std::env::current_dir().unwrap_or_default();
     for part in path.components() {
         if part == Component::ParentDir {
@@ -119,13 +142,22 @@ fn resolve(path: &Path) -> PathBuf {
 pub(crate) fn invalidate_junit() {
     let args: Vec<_> = std::env::args_os().collect();
     let mut paths = Vec::new();
+    let mut repeated = Vec::new();
     for [previous, arg] in args.array_windows() {
         if let Some(path) = arg.to_str().and_then(|text| text.strip_prefix("--junit=")) {
             paths.push(Path::new(path));
         } else if previous == "--junit" {
             paths.push(Path::new(arg));
+        } else if args[1] == "replay" && previous != "--out" {
+            repeated.extend(arg.to_str().and_then(as_folder).map(resolve));
         }
     }
+    // A report in the folder that is repeated belongs to its results.
+    paths.retain(|path| {
+        !repeated
+            .iter()
+            .any(|folder| resolve(path).starts_with(folder))
+    });
 
     // Only reports are replaced now. Any other file stays until the end, because it may turn out to be an input.
     let force = args.iter().any(|arg| arg == "--force");

@@ -33,7 +33,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     #[command(flatten)]
-    run: RunArgs,
+    pub run: RunArgs,
 }
 
 #[derive(Debug, Args)]
@@ -60,14 +60,18 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
     Ok(args.run.plan(scenario, args.seeds.unwrap_or(1)))
 }
 
-/// Runs the scenario under each profile, and reports the results with the details of the worst seed.
+/// Plans a replay, and runs it.
 pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     let options = &args.run;
     let mut plan = plan(args)?;
     if args.seeds.is_none() && options.input.seed.is_none() {
         plan = plan.with_further_seeds();
     }
-    let plan = &plan;
+    run_replay(options, &plan)
+}
+
+/// Runs the scenario under each profile, and reports the results with the details of the worst seed.
+pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &[], &options.output);
     plan.check(interrupt::control())?;
 
@@ -86,21 +90,29 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     )
 }
 
-/// Runs each cell, on this machine or on Dask, and reports how the cells differ.
+/// Plans a sweep, and runs it.
 pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
-    let options = &args.replay.run;
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
+    run_sweep(&args.replay.run, &plan, &args.remote)
+}
+
+/// Runs each cell, on this machine or on Dask, and reports how the cells differ.
+pub(crate) fn run_sweep(
+    options: &RunArgs,
+    plan: &Plan,
+    remote: &Remote,
+) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &plan.axes, &options.output);
     plan.check(interrupt::control())?;
 
     let mut folder =
-        options.claim_folder(&plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;
-    let identity = Identity::by_cell(&plan);
+        options.claim_folder(plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;
+    let identity = Identity::by_cell(plan);
     let (results, failed_run) = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;
-        let parts: Parts<'_> = options.open_parts(&plan, &path, control)?;
-        match args.remote.session() {
+        let parts: Parts<'_> = options.open_parts(plan, &path, control)?;
+        match remote.session() {
             Some(mut session) => session.run(&parts)?,
             None => parts.run(&run_unobserved)?,
         }
@@ -109,7 +121,7 @@ pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
             .as_mut()
             .map(|folder| RunTables::create(folder, identity, None));
         let mut results = tabulate(parts.records(), tables.transpose()?, |records| {
-            PlanResults::of_sweep(&plan, records)
+            PlanResults::of_sweep(plan, records)
         })?;
         match &mut folder {
             Some(folder) => write_differences(folder, &parts, &mut results)?,

@@ -125,7 +125,7 @@ pub(crate) fn read(reference: &str, outside: OutsideFiles) -> Result<Scenario, L
     }
 
     let help =
-        "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
+        "`isrlab replay FOLDER` repeats the runs; plan.json has the text of their input files";
     Scenario::load(reference, outside).map_err(|error| {
         let folder = reference
             .trim_end_matches("plan.json")

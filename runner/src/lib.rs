@@ -17,7 +17,7 @@ pub use execution::budget::Budget;
 pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
 pub use execution::parts::{Finished, PartSizes, Parts};
-pub use execution::plan::{Cell, Plan, Seeds, options, quoted};
+pub use execution::plan::{Cell, Plan, RestoredPlan, Seeds, options, quoted};
 pub use execution::real::{Disturbance, PredictionRow, Reproduction};
 pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};
 pub use execution::rounds::Rounds;

@@ -50,6 +50,7 @@ pub use scenario::changes::{ByDefault, Changes, key_value};
 pub use scenario::file_kind::FileKind;
 pub use scenario::keys::SettingValue;
 pub use scenario::load::OutsideFiles;
+pub use scenario::provenance::Provenance;
 pub use scenario::rule_file::{InvariantFile, RuleFile};
 pub use scenario::{Scenario, Selection};
 pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};

@@ -222,7 +222,11 @@ class Result:
 
 
 def replay(scenario: Scenario, **options: Any) -> Result:
-    """Runs a scenario under one or more profiles."""
+    """Runs a scenario under one or more profiles.
+
+    Pass a folder of results to repeat its command. `data["repetition"]["identical"]` then says
+    whether the tables have the same bytes. The result is false if their values differ.
+    """
     return _run("replay", scenario, **options)
 
 

@@ -48,6 +48,12 @@ def has_ended(process):
 
 
 class Package(unittest.TestCase):
+    def test_a_folder_is_repeated(self):
+        first = isrlab.replay({**CLUSTER, "duration": "3s", "fault": []})
+        again = isrlab.replay(first.folder)
+        self.assertTrue(again.data["repetition"]["identical"])
+        self.assertTrue(again.table("summary").equals(first.table("summary")))
+
     def test_a_dictionary_is_a_scenario_and_tables_are_frames(self):
         result = isrlab.replay(CLUSTER, set={"broker.session.timeout.ms": "6s"})
         self.assertTrue(result.held)

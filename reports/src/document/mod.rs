@@ -16,6 +16,7 @@ pub mod html;
 mod logs;
 #[cfg(not(target_family = "wasm"))]
 mod property_table;
+mod repetition;
 mod runs;
 mod shrink;
 mod table;

@@ -5,6 +5,7 @@
 //! The *identity* of a row is its leading fields, which name its run or sweep cell. A *cell* is one
 //! profile with one value of each varied key, over all seeds.
 
+pub(crate) mod compare;
 mod events;
 mod files;
 pub(crate) mod format;

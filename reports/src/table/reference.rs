@@ -34,6 +34,7 @@ A rule's parameter is empty under a profile without that rule, except in `differ
 The column `cell` numbers the combinations of a profile and those values.
 
 `manifest.json` lists the files of a folder. It also has the `command` that repeats them, the `exit_code`, and the `seeds` that ran.
+`plan.json` has the inputs, from which [`isrlab replay FOLDER`](../guides/replay.md#repeat-a-result) repeats the command. Of the files of `--properties`, it has only the simulated values and the names of unused settings.
 
 ## Existing files
 

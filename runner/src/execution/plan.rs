@@ -7,6 +7,7 @@
 //! That leaves 4 *combinations* and 40 runs.
 
 mod command;
+mod file;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use isrlab_protocol::Profile;
 use isrlab_protocol::membership::IsrRule;
 use isrlab_scenarios::{
-    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Scenario,
+    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Provenance, Scenario,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::ClusterSpec;
@@ -23,6 +24,7 @@ use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 pub use self::command::{options, quoted};
+pub use self::file::RestoredPlan;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
 use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERSION, parallel};
@@ -101,6 +103,23 @@ struct StoredPlan {
     is_trial: bool,
     strict: bool,
     gate: Gate,
+    /// Only `plan.json` has it, because no run depends on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    presentation: Option<file::Presentation>,
+}
+
+impl StoredPlan {
+    fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a plan is plain data")
+    }
+
+    fn parse(json: &[u8]) -> Result<Self, RunError> {
+        serde_json::from_slice(json).map_err(invalid)
+    }
+}
+
+fn invalid(error: impl std::fmt::Display) -> RunError {
+    RunError::refused(format!("the plan is invalid: {error}"))
 }
 
 /// One value for each varied key under one profile, ready to run.
@@ -613,17 +632,18 @@ impl Plan {
 
     /// Returns one line of JSON. Two commands with the same line have the same runs.
     pub fn to_json(&self) -> String {
-        self.json_with(None)
+        self.stored(None).to_json()
     }
 
     /// Like [`Self::to_json`], with the list of runs if the plan has one.
     pub(crate) fn to_worker_json(&self) -> String {
-        self.json_with(self.listed.as_deref().map(<[_]>::to_vec))
+        self.stored(self.listed.as_deref().map(<[_]>::to_vec))
+            .to_json()
     }
 
-    fn json_with(&self, listed: Option<Vec<(usize, u64)>>) -> String {
+    fn stored(&self, listed: Option<Vec<(usize, u64)>>) -> StoredPlan {
         let scenario = &self.scenario;
-        let stored = StoredPlan {
+        StoredPlan {
             version: VERSION.to_owned(),
             kind: self.kind,
             layers: scenario.layers().to_vec(),
@@ -647,32 +667,32 @@ impl Plan {
             is_trial: self.trial.is_some(),
             strict: self.strict,
             gate: self.gate.clone(),
-        };
-        serde_json::to_string(&stored).expect("a plan is plain data")
+            presentation: None,
+        }
     }
 
     /// Restores a plan from [`Self::to_json`], as a remote worker does. Refuses a plan of another version of isrlab.
     pub(crate) fn from_json(json: &str) -> Result<Self, RunError> {
-        fn invalid(error: impl std::fmt::Display) -> RunError {
-            RunError::refused(format!("the plan is invalid: {error}"))
-        }
-
-        let stored: StoredPlan = serde_json::from_str(json).map_err(invalid)?;
+        let stored = StoredPlan::parse(json.as_bytes())?;
         if stored.version != VERSION {
             return Err(RunError::refused(format!(
                 "the plan is of isrlab {}, and this is {VERSION}; install the same version on all workers",
                 stored.version
             )));
         }
+        Self::from_stored(stored, Provenance::default())
+    }
 
+    fn from_stored(stored: StoredPlan, provenance: Provenance) -> Result<Self, RunError> {
         let inputs = stored.inputs.into_iter().map(|(name, text)| InputFile {
             name,
             text: text.into(),
         });
-        let scenario = Scenario::from_layers(&stored.layers, inputs.collect(), &stored.profiles)
+        let scenario = provenance
+            .restore(stored.layers, inputs.collect(), &stored.profiles)
             .map_err(invalid)?;
 
-        let scenario_layer = &stored.layers[0];
+        let reference = scenario.layers()[0].origin().to_owned();
         let plan = Plan {
             kind: stored.kind,
             axes: stored
@@ -684,7 +704,7 @@ impl Plan {
             listed: stored.listed.map(Arc::from),
             strict: stored.strict,
             gate: stored.gate,
-            ..Plan::replay(scenario, scenario_layer.origin())
+            ..Plan::replay(scenario, &reference)
         };
         plan.check_options().map(|()| plan)
     }

@@ -202,6 +202,8 @@ facts! {
     MissingRuns, Completion, "the runs were interrupted";
     DroppedExpectations, Premise, "some expectations were not tested";
     RepeatsCounterexample, Premise, "the run repeats a model's counterexample";
+    // `isrlab replay FOLDER`.
+    TablesIdentical, Expectation, "the tables are identical to the original ones";
     // `isrlab fuzz`.
     RunsCutShort, Premise, "runs that were cut short";
     RunsWithAllowedViolation, Premise, "runs with an allowed violation";

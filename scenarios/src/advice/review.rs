@@ -73,7 +73,10 @@ impl Scenario {
         let cells = self
             .diagonal(axes, |axis| axis.values().len())
             .collect_vec();
-        let mut unused = self.input.properties.unused(&cells);
+        let mut unused = match &self.input.restored {
+            Some(provenance) => provenance.unused_settings(),
+            None => self.input.properties.unused(&cells),
+        };
         unused.extend(cells.into_iter().flat_map(|cell| cell.unused_arrivals));
         for cell in self.sample_cells(axes) {
             unused.extend(cell.hidden_settings());
@@ -88,6 +91,9 @@ impl Scenario {
     /// Returns a sentence about a value that the files of [`Scenario::with_properties`] cannot prove, and that the runs
     /// assume; `None` if there is none. `axes` are those of a sweep.
     pub fn settings_caveat(&self, axes: &[Axis]) -> Option<String> {
+        if let Some(provenance) = &self.input.restored {
+            return provenance.caveat.clone();
+        }
         if self.settings_files().is_empty() {
             return None;
         }

@@ -214,6 +214,7 @@ impl ScenarioInput {
             inputs,
             selection: Selection::ALL,
             properties: Arc::default(),
+            restored: None,
         }
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod file_kind;
 pub(crate) mod keys;
 mod layers;
 pub(crate) mod load;
+pub(crate) mod provenance;
 pub(crate) mod rule_file;
 mod settings_files;
 
@@ -102,6 +103,8 @@ pub(crate) struct ScenarioInput {
     selection: Selection,
     /// The settings from `--properties`, kept for the notes to the user. Runs depend only on the layers.
     pub properties: Arc<Properties>,
+    /// Stands for `properties` in a scenario from a result folder.
+    pub restored: Option<Arc<provenance::Provenance>>,
 }
 
 impl Scenario {

@@ -54,7 +54,10 @@ impl Scenario {
 
     /// Returns the paths that were passed to [`Scenario::with_properties`].
     pub fn settings_files(&self) -> &[String] {
-        &self.input.properties.paths
+        match &self.input.restored {
+            Some(provenance) => &provenance.settings_files,
+            None => &self.input.properties.paths,
+        }
     }
 
     /// Drops the overrides that restore Kafka's defaults, unless they change a simulated cluster.

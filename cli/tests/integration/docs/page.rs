@@ -306,6 +306,7 @@ pub(crate) fn parse_commands(texts: &[String]) -> usize {
         ] = line.split(' ').collect::<Vec<_>>()[..]
             && !name.starts_with('-')
             && !name.ends_with(".toml")
+            && !name.starts_with("isrlab-out/")
             && library().iter().all(|entry| entry.name != name)
         {
             // It may be a rule or a profile.

@@ -7,6 +7,7 @@ mod folders;
 mod json_documents;
 mod paths;
 mod progress;
+mod repeat;
 mod report;
 mod results;
 mod same_bytes;

@@ -74,10 +74,10 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
     }
     assert_eq!(lab.read("1/checks.csv").matches(",probe,").count(), 2);
     assert!(lab.read("1/manifest.json").contains(" --no-shrink"));
-    for path in ["1", "1/plan.json"] {
-        lab.run(&["replay", path])
+    for args in [["sweep", "1"], ["replay", "1/plan.json"]] {
+        lab.run(&args)
             .code(2)
-            .err_has("manifest.json repeats");
+            .err_has("`isrlab replay FOLDER` repeats");
     }
 }
 

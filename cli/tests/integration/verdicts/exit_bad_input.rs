@@ -120,7 +120,7 @@ fn unknown_scenarios_come_with_a_suggestion() {
     refused(&lab, &["replay", &long], "no scenario has this name");
     refused(&lab, &["replay", "kafka-4485.tml"], "kafka-4485");
     refused(&lab, &["replay", "healthy.toml"], "does not exist");
-    refused(&lab, &["replay", "."], "is a folder, not a scenario file");
+    refused(&lab, &["sweep", "."], "is a folder, not a scenario file");
     refused(
         &lab,
         &["validate", "nosuch.toml"],

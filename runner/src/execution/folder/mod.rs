@@ -6,6 +6,7 @@
 
 mod atomic_file;
 mod lock;
+mod original;
 mod ownership;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use std::path::{Path, PathBuf};
 pub use atomic_file::AtomicFile;
 use isrlab_scenarios::Scenario;
 use itertools::Itertools;
+pub use original::Original;
 use ownership::has_broken_stamp;
 pub use ownership::{Comment, OutputKind, is_any_junit, stamped};
 use serde::{Deserialize, Serialize};
@@ -28,6 +30,8 @@ use crate::{ExitCode, Plan, RunError, Seeds, VERSION};
 
 /// The page that every command writes.
 pub const REPORT_FILE: &str = "report.html";
+/// The file with [`Plan::to_file`].
+pub const PLAN_FILE: &str = "plan.json";
 /// The prefix of the subfolder of each run on real brokers.
 pub const RUN_PREFIX: &str = "run-";
 const MANIFEST: &str = "manifest.json";

@@ -1,0 +1,188 @@
+//! Compares the tables of a repetition with those of the original folder, one row at a time.
+
+use std::fs::File;
+use std::path::Path;
+
+use csv::{ByteRecord, Reader, ReaderBuilder};
+use isrlab_runner::RunError;
+use isrlab_runner::folder::{Folder, Original, checksum, open_member};
+use itertools::{Itertools, chain};
+use serde::Serialize;
+
+use crate::human::{counted, listed};
+
+/// The most characters of a value that a message quotes.
+const QUOTED_CHARS_MAX: usize = 60;
+/// More added columns than this are counted, not named.
+const NAMED_MAX: usize = 3;
+
+/// How closely a table was repeated, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Agreement {
+    /// The files have the same bytes.
+    Identical,
+    /// Every stored value was repeated, but the bytes differ. For example, a later version has added a column.
+    SameValues,
+    Different,
+}
+
+/// The result for one table.
+#[derive(Serialize)]
+pub(crate) struct TableComparison {
+    /// The name of the file.
+    pub name: String,
+    pub agreement: Agreement,
+    /// The first difference, as a clause that follows the name; empty for an identical table.
+    pub detail: String,
+}
+
+/// Compares each table that either folder lists.
+pub(crate) fn tables(original: &Original, repeated: &Folder) -> Vec<TableComparison> {
+    let names = chain!(original.manifest.tables(), repeated.manifest.tables());
+    let compare = |name: &str| {
+        let (agreement, detail) = table(name, original, repeated)
+            .unwrap_or_else(|error| (Agreement::Different, format!("cannot be compared: {error}")));
+        TableComparison {
+            name: name.to_owned(),
+            agreement,
+            detail,
+        }
+    };
+    names.unique().map(compare).collect()
+}
+
+fn table(
+    name: &str,
+    original: &Original,
+    repeated: &Folder,
+) -> Result<(Agreement, String), RunError> {
+    if !repeated.manifest.tables().contains(&name) {
+        return Ok((Agreement::Different, "was not written again".to_owned()));
+    }
+
+    let stored_path = original.path.join(name);
+    let found = checksum(&stored_path)?;
+    let written = original.manifest.checksum_of(name);
+    let new = repeated.manifest.checksum_of(name);
+    // The manifest's checksum still shows whether a damaged folder was repeated.
+    let damage = match written {
+        Some(_) if written == new => "; the repetition has the checksum that manifest.json lists",
+        _ => "",
+    };
+
+    let (Some(stored), Some(again)) = (reader(&stored_path)?, reader(&repeated.file(name))?) else {
+        return Ok(if original.manifest.tables().contains(&name) {
+            (
+                Agreement::Different,
+                format!("is missing from the folder{damage}"),
+            )
+        } else {
+            (Agreement::SameValues, "is new".to_owned())
+        });
+    };
+
+    Ok(match values(stored, again).map_err(RunError::refused)? {
+        Values::Differ(place) if written.is_some() && written != found => (
+            Agreement::Different,
+            format!("was changed after isrlab wrote it, and {place}{damage}"),
+        ),
+        Values::Differ(place) => (Agreement::Different, place),
+        Values::Equal { added } if added.len() > NAMED_MAX => (
+            Agreement::SameValues,
+            format!("has {}", counted(added.len(), "new column")),
+        ),
+        Values::Equal { added } if !added.is_empty() => (
+            Agreement::SameValues,
+            format!("now also has {}", listed(added)),
+        ),
+        Values::Equal { .. } if found == new => (Agreement::Identical, String::new()),
+        Values::Equal { .. } => (
+            Agreement::SameValues,
+            "has other line ends or quotes, or another order of columns".to_owned(),
+        ),
+    })
+}
+
+/// Opens a table; `None` if it does not exist.
+fn reader(path: &Path) -> Result<Option<Reader<File>>, RunError> {
+    let file = open_member(path)?;
+    Ok(file.map(|file| ReaderBuilder::new().flexible(true).from_reader(file)))
+}
+
+/// The values of two tables, with their columns matched by name.
+enum Values {
+    /// All stored values were repeated. Only the repetition has the `added` columns.
+    Equal { added: Vec<String> },
+    /// The first difference, as a clause.
+    Differ(String),
+}
+
+fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, csv::Error> {
+    let columns = stored.byte_headers()?.clone();
+    let new_columns = again.byte_headers()?.clone();
+    if columns.is_empty() && !new_columns.is_empty() {
+        return Ok(Values::Differ("is empty".to_owned()));
+    }
+
+    // An input file that was copied into the folder can have the same name for two columns.
+    let mut unmatched = new_columns.iter().enumerate().collect_vec();
+    let mut positions = Vec::new();
+    for column in &columns {
+        let Some(index) = unmatched.iter().position(|(_, name)| *name == column) else {
+            let column = quoted(Some(column));
+            return Ok(Values::Differ(format!(
+                "has the column {column}, which the repetition lacks"
+            )));
+        };
+        positions.push(unmatched.remove(index).0);
+    }
+
+    let mut row = ByteRecord::new();
+    let mut new_row = ByteRecord::new();
+    // Rows are numbered as in a spreadsheet, where the header is row 1.
+    for number in 2_u64.. {
+        let place = match (
+            stored.read_byte_record(&mut row)?,
+            again.read_byte_record(&mut new_row)?,
+        ) {
+            (false, false) => break,
+            (true, false) => format!("has a row {number}, but the repetition ends before it"),
+            (false, true) => format!("ends before row {number}, which the repetition has"),
+            (true, true) => {
+                let mut pairs = positions.iter().enumerate();
+                let Some((index, &position)) =
+                    pairs.find(|&(index, &position)| row.get(index) != new_row.get(position))
+                else {
+                    continue;
+                };
+                format!(
+                    "first differs in row {number}, column {}: it has {}, and the repetition has {}",
+                    String::from_utf8_lossy(&columns[index]),
+                    quoted(row.get(index)),
+                    quoted(new_row.get(position))
+                )
+            }
+        };
+        return Ok(Values::Differ(place));
+    }
+
+    let added = unmatched
+        .iter()
+        .map(|(_, name)| String::from_utf8_lossy(name).into_owned());
+    Ok(Values::Equal {
+        added: added.collect(),
+    })
+}
+
+/// Quotes the start of a field, which a damaged row may lack.
+fn quoted(field: Option<&[u8]>) -> String {
+    let Some(field) = field else {
+        return "no field".to_owned();
+    };
+    let text = String::from_utf8_lossy(field);
+    match text.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => format!("\"{}…\"", &text[..end]),
+        None => format!("\"{text}\""),
+    }
+}
