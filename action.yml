@@ -5,6 +5,8 @@ inputs:
     description: Arguments of `isrlab replay --strict`, one command on each line
   sweep:
     description: Arguments of `isrlab sweep --strict`, one command on each line
+  worst:
+    description: Arguments of `isrlab worst --strict`, one command on each line
   check:
     description: Arguments of `isrlab check --strict`, one command on each line
   fuzz:
@@ -61,5 +63,6 @@ runs:
       env:
         REPLAY: ${{ inputs.replay }}
         SWEEP: ${{ inputs.sweep }}
+        WORST: ${{ inputs.worst }}
         CHECK: ${{ inputs.check }}
         FUZZ: ${{ inputs.fuzz }}

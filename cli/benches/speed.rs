@@ -27,7 +27,7 @@ struct Cost {
 
 const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// The commands that are measured by default. Their scenario files are in `workloads`, except for `mine.toml`.
-const COMMANDS: [&str; 12] = [
+const COMMANDS: [&str; 15] = [
     "replay kafka-4485",
     "replay kafka-4485 --profile post-4485",
     "replay wide.toml",
@@ -35,6 +35,9 @@ const COMMANDS: [&str; 12] = [
     "fuzz --profile kafka-4.4 --seeds 768 --no-shrink",
     "fuzz mine.toml --seeds 128 --no-shrink",
     "sweep map.toml",
+    "worst zones.toml",
+    "worst zones.toml --set brokers=60",
+    "worst zones.toml --faults 2",
     "check isr --format json",
     "check cluster --format json",
     "check mirror-lag",
@@ -256,7 +259,7 @@ fn measure(program: &Path, work: &Work) -> Result<Cost> {
     let line = format!("{line} --threads {threads}");
     isrlab.args(line.split(' '));
     // A search exits with 1 if it finds a bug of Kafka.
-    let codes: &[i32] = if line.starts_with("fuzz") {
+    let codes: &[i32] = if line.starts_with("fuzz") || line.starts_with("worst") {
         &[0, 1]
     } else {
         &[0]
@@ -337,7 +340,7 @@ fn main() -> Result<()> {
     let options = Options::parse();
     let rows = rows(&options);
     if rows.is_empty() && !options.builds {
-        return Err("no row matches; try click, replay, fuzz, sweep, check or more".into());
+        return Err("no row matches; try click, replay, fuzz, sweep, worst, check or more".into());
     }
 
     let mut checkouts = vec![PathBuf::from(CHECKOUT)];

@@ -14,6 +14,7 @@ use crate::reproduce::ReproduceArgs;
 use crate::runs::SweepArgs;
 use crate::shrink::ShrinkArgs;
 use crate::trace::TraceArgs;
+use crate::worst::WorstArgs;
 
 /// The text below the help of each command that has no exit codes of its own.
 const EXIT_CODES: &str = "\
@@ -52,7 +53,7 @@ pub(crate) struct Cli {
 /// The headings of `--help`, with their commands.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Replay and plot", &["replay", "sweep", "trace", "play"]),
-    ("Search for bugs", &["fuzz", "shrink"]),
+    ("Search for trouble", &["worst", "fuzz", "shrink"]),
     ("Model checking", &["check", "explore"]),
     (
         "Write scenarios, for example for CI",
@@ -118,6 +119,9 @@ pub(crate) enum Command {
     /// Run a scenario with many combinations of settings and seeds
     #[command(after_help = EXIT_CODES)]
     Sweep(Box<SweepArgs>),
+    /// Find the worst that one or two faults can do to a cluster
+    #[command(after_help = EXIT_CODES)]
+    Worst(Box<WorstArgs>),
     /// Search for failures with random clusters and faults
     #[command(after_help = EXIT_CODES)]
     Fuzz(Box<FuzzArgs>),

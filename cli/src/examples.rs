@@ -110,7 +110,7 @@ fn write_found(
 }
 
 /// Copies the recorded files that the scenario reads, because the examples need them too.
-fn copy_inputs(plan: &Plan, folder: &mut Folder) -> Result<(), RunError> {
+pub(crate) fn copy_inputs(plan: &Plan, folder: &mut Folder) -> Result<(), RunError> {
     for input in plan.scenario.inputs() {
         if is_plain_name(&input.name) && !folder.file(&input.name).exists() {
             folder.write(&input.name, input.text.as_bytes())?;

@@ -25,6 +25,7 @@ mod runs;
 mod scenario;
 mod shrink;
 mod trace;
+mod worst;
 
 use args::Format;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
@@ -82,6 +83,7 @@ fn run(command: Command, options: &ArgMatches) -> Result<ExitCode, output::Error
         Command::Explore(args) => check::explore(&args)?,
         Command::Replay(args) => repeat::replay(*args, options)?,
         Command::Sweep(args) => runs::sweep(&args)?,
+        Command::Worst(args) => worst::worst(&args)?,
         Command::Fuzz(args) => fuzz::fuzz(&args)?,
         Command::Shrink(args) => shrink::shrink(&args)?,
         Command::Trace(args) => trace::trace(&args)?,

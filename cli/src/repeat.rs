@@ -13,7 +13,7 @@ use isrlab_runner::{ExitCode, RunError};
 use crate::execute::Remote;
 use crate::output::{self, Error};
 use crate::runs::{self, ReplayArgs};
-use crate::{fuzz, paths};
+use crate::{fuzz, paths, worst};
 
 /// The ids of the arguments that change no result, and so apply to a folder too.
 const NEUTRAL: [&str; 11] = [
@@ -81,6 +81,7 @@ pub(crate) fn replay(command: ReplayCommand, matches: &ArgMatches) -> Result<Exi
             runs::run_replay(options, &plan)
         }
         CommandKind::Sweep => runs::run_sweep(options, &plan, &remote),
+        CommandKind::Worst => worst::run(options, &plan, &remote),
         CommandKind::Fuzz => fuzz::run(options, &Fuzzer::new(plan, None, shrinking), &remote),
         CommandKind::Check | CommandKind::Logs | CommandKind::Reproduce => {
             let problem = "is damaged: its plan.json is not a plan of simulated runs";

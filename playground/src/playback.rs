@@ -260,7 +260,7 @@ fn link_states(run: &RunDetails) -> Vec<LinkState> {
 fn controller_outages(run: &RunDetails) -> Vec<Extent> {
     let mut periods = Vec::new();
     for (fault, occurrences) in run.spec.faults.iter().zip(&run.faults) {
-        if matches!(fault.effect, FaultEffect::Controller(..)) {
+        if run.spec.suspends_controller(&fault.effect) {
             periods.extend(occurrences.iter().map(|occurrence| occurrence.period));
         }
     }

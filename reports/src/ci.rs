@@ -131,7 +131,8 @@ fn message(total: &CheckTotal) -> String {
         message += &format!(": {first_line}");
     }
     if let Some(seed) = total.seed {
-        message += &format!(" (seed {seed})");
+        let run = joined(&total.fault, ", ", &format!("seed {seed}"));
+        message += &format!(" ({run})");
     }
     for (label, text) in advice(&total.check)
         .into_iter()

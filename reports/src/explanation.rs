@@ -143,7 +143,7 @@ fn failure_rate(sample: &SeedSample) -> String {
 /// Lists the settings that were not tried, with one text for each reason.
 fn untried(settings: &[Untried]) -> impl Iterator<Item = String> {
     const RISK: &str = "that could lose, refuse, skip or reorder records";
-    const KEPT: &str = "a repetition keeps the duration, the bugs of Kafka, and the library and version of each client";
+    const KEPT: &str = "a repetition keeps the duration, the voters, the bugs of Kafka, and the library and version of each client";
 
     let by_reason = settings.iter().map(|setting| match setting {
         Untried::Unsafe(key) => (("resetting", RISK), key),

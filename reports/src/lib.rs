@@ -12,6 +12,7 @@
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
 //! | [`human`] | numbers and lists formatted for people |
 //! | [`narrator`] | the steps of a run in words, with their causes |
+//! | [`ranking`] | the faults of `isrlab worst` in words |
 //! | [`story`] | how a scenario fails, as sentences and as a sequence diagram |
 //! | [`trace`] | every event in a part of one run |
 //! | [`versions`] | the reference page about Kafka versions |
@@ -33,6 +34,7 @@ mod group;
 pub mod human;
 pub mod narrator;
 mod prose;
+pub mod ranking;
 pub mod run_log;
 pub mod story;
 pub mod table;

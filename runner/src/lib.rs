@@ -10,6 +10,7 @@
 pub mod dask;
 mod error;
 mod execution;
+mod faults;
 mod search;
 
 pub use error::RunError;
@@ -17,7 +18,10 @@ pub use execution::budget::Budget;
 pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
 pub use execution::parts::{Finished, PartSizes, Parts};
-pub use execution::plan::{Cell, Plan, RestoredPlan, Seeds, options, quoted};
+pub use execution::plan::{Cell, FaultDimension, Plan, RestoredPlan, Seeds, options, quoted};
+pub use execution::ranking::{
+    Damage, Explained, MainViolation, RankedRun, Ranking, RankingRow, Reason,
+};
 pub use execution::real::{Disturbance, PredictionRow, Reproduction};
 pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};
 pub use execution::rounds::Rounds;
@@ -27,7 +31,7 @@ pub use execution::run::{
 pub use execution::seed_trial::{SeedTrial, TrialEnd};
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
-pub use search::{fuzz, shrink};
+pub use search::{fuzz, shrink, worst};
 // The results of this crate consist of these types.
 pub use isrlab_verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};
 pub use isrlab_verdicts::*;

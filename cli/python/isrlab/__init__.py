@@ -51,6 +51,7 @@ __all__ = [
     "shrink",
     "sweep",
     "trace",
+    "worst",
 ]
 
 _Path = str | os.PathLike[str]
@@ -164,7 +165,7 @@ class Result:
         """The `kind`, `property`, `cause` and `outcome` of each violation, the most serious first.
 
         Allowed and expected ones have the outcome `tolerated`. Raises `KeyError` unless the result is
-        of `replay`, `sweep` or `fuzz`.
+        of `replay`, `sweep`, `worst` or `fuzz`.
         """
         return self.data["findings"]
 
@@ -236,12 +237,15 @@ def sweep(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
     Pass the settings as in `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`.
     `on="dask"` runs the sweep on a cluster.
     """
-    if isinstance(vary, Mapping):
-        vary = {
-            key: ",".join(map(_format_value, _as_list(values)))
-            for key, values in _plain(vary).items()
-        }
-    return _run("sweep", scenario, vary=vary, **options)
+    return _run("sweep", scenario, vary=_axes(vary), **options)
+
+
+def worst(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
+    """Tries every kind of fault on every role in your cluster, and ranks the results.
+
+    `faults=2` tries pairs too, and `vary` is as in `sweep`. `table("worst")` has every run.
+    """
+    return _run("worst", scenario, vary=_axes(vary), **options)
 
 
 def fuzz(scenario: Scenario | None = None, **options: Any) -> Result:
@@ -343,6 +347,15 @@ def _as_list(value: Any) -> list[Any]:
 
 def _format_value(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _axes(vary: Any) -> Any:
+    """Joins the values of each setting in a dictionary, as `--vary` reads them."""
+    if not isinstance(vary, Mapping):
+        return vary
+    return {
+        key: ",".join(map(_format_value, _as_list(values))) for key, values in _plain(vary).items()
+    }
 
 
 def _assignments(values: Mapping[str, Any]) -> list[str]:

@@ -216,6 +216,12 @@ class Package(unittest.TestCase):
         faults = result.table("checks").query("kind == 'probe'")
         self.assertEqual(sorted(faults["name"]), ["crash", "pause"])
 
+    def test_the_worst_faults_are_a_table(self):
+        quiet = {**CLUSTER, "producer": [{"name": "app", "rate": "2/s"}]}
+        result = isrlab.worst(quiet, seeds=1, set={"fuzz.kinds": "crash"})
+        outages = result.table("worst").set_index("fault")["unavailable_ms_max"]
+        self.assertEqual(outages.idxmax(), "followers-crash")
+
     def test_a_longer_session_makes_the_outage_longer(self):
         result = isrlab.sweep(
             CLUSTER, vary={"broker.session.timeout.ms": ["6s", "12s"]}, plot="unavailable_ms_max"

@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use isrlab_runner::{Outcome, quoted};
 pub use logs::{logs, logs_files};
 use maud::{Markup, html};
-pub use runs::{replay, reproduction, search, sweep};
+pub use runs::{replay, replay_command, reproduction, search, sweep, worst};
 use serde_json::Value;
 pub use shrink::shrink;
 use table::{Table, TableBuilder, TableCell};
@@ -38,7 +38,7 @@ pub use verdict::{Headline, Mark};
 /// The results of one command, independent of the output format.
 #[derive(Default)]
 pub struct Document {
-    /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check`, `logs` or `reproduce`.
+    /// The command: `replay`, `sweep`, `worst`, `fuzz`, `shrink`, `check`, `logs` or `reproduce`.
     kind: &'static str,
     /// The name of the scenario, or else the command.
     pub name: String,

@@ -18,6 +18,7 @@ mod scale;
 mod sweep;
 mod timeline;
 mod timestamps;
+mod worst;
 
 pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
@@ -44,7 +45,10 @@ pub fn figures(results: &PlanResults, details: &Details) -> Vec<Figure> {
     } else {
         crate::human::seeds(plan.seeds.first, plan.seeds.count)
     };
-    figures.extend(sweep::figures(&Grid::new(results)));
+    figures.extend(match &results.ranking {
+        Some(ranking) => worst::figures(plan, ranking),
+        None => sweep::figures(&Grid::new(results)),
+    });
 
     // Each figure is also a file of its own, so it names its scenario and its inputs.
     let mut overrides = plan.overrides();

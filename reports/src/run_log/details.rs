@@ -50,6 +50,37 @@ impl RunDetails {
         self.summary.at(ReadAt::EndOfLoad)
     }
 
+    /// Returns where and why its longest outage happened; `None` without an outage.
+    pub fn main_reason(&self) -> Option<isrlab_runner::Reason> {
+        let episodes = self
+            .incidents
+            .iter()
+            .flat_map(|incident| &incident.episodes);
+        let longest = episodes.max_by_key(|episode| episode.impact.unavailable_ns)?;
+        let mut partitions = self
+            .log
+            .layout
+            .partitions
+            .iter()
+            .zip(self.spec.partitions());
+        let (_, partition) = partitions.find(|(name, _)| name.to_string() == longest.partition)?;
+
+        // The other reasons are mostly from before the broker's exit, and so do not say why the outage went on.
+        let text = if longest.impact.is_open && self.summary.broker_timeouts > 0 {
+            "a broker gives up and exits".to_owned()
+        } else {
+            longest.impact.summary()
+        };
+        Some(isrlab_runner::Reason {
+            partition: longest.partition.clone(),
+            replication: (
+                partition.replicas.len(),
+                partition.min_isr(&self.spec.replication),
+            ),
+            text,
+        })
+    }
+
     /// Returns the losses of the partition with this index, in order of time. Some may follow the end of the load.
     pub(crate) fn losses(&self, index: usize) -> impl Iterator<Item = &LostRecords> {
         let losses = self.summary.history.losses.iter();

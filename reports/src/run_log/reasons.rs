@@ -323,13 +323,17 @@ fn missing_controller(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     }
 
     for (fault, (_, occurrences)) in izip!(&facts.run.spec.faults, &facts.run.faults) {
-        let FaultEffect::Controller(cause, _) = fault.effect else {
+        if !facts.run.spec.suspends_controller(&fault.effect) {
             continue;
-        };
+        }
+        let is_pause = matches!(
+            fault.effect,
+            FaultEffect::Controller(FailoverCause::Pause, _)
+        );
         for occurrence in occurrences {
             // With ZooKeeper, a paused controller is replaced when its session expires.
             let mut inactive = occurrence.start_ns()..occurrence.end_ns();
-            if cause == FailoverCause::Pause && facts.run.spec.profile.controller.has_zookeeper() {
+            if is_pause && facts.run.spec.profile.controller.has_zookeeper() {
                 inactive.end = inactive
                     .end
                     .min(inactive.start + session_timeout.as_nanos());

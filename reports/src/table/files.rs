@@ -37,7 +37,7 @@ use crate::grid::{Estimate, Grid, Region};
 use crate::run_log::{RunDetails, observed};
 
 /// A CSV file that is being written. It keeps its path for error messages.
-struct CsvFile {
+pub(super) struct CsvFile {
     path: PathBuf,
     writer: csv::Writer<AtomicFile>,
 }
@@ -55,7 +55,7 @@ impl CsvFile {
     }
 
     /// Adds the file of `table` to the folder's manifest, and writes its header.
-    fn with_header(
+    pub(super) fn with_header(
         folder: &mut Folder,
         identity: Identity<'_>,
         table: &TableDefinition,
@@ -66,7 +66,7 @@ impl CsvFile {
         Ok(file)
     }
 
-    fn push(&mut self, row: impl Serialize) -> Result<(), RunError> {
+    pub(super) fn push(&mut self, row: impl Serialize) -> Result<(), RunError> {
         self.writer
             .serialize(row)
             .map_err(|error| match error.into_kind() {
@@ -76,7 +76,7 @@ impl CsvFile {
     }
 
     /// Flushes the rows, and returns the file. It appears under its name when the caller commits it.
-    fn into_file(self) -> Result<AtomicFile, RunError> {
+    pub(super) fn into_file(self) -> Result<AtomicFile, RunError> {
         self.writer
             .into_inner()
             .map_err(|error| write_error(&self.path, error.into_error()))
@@ -492,7 +492,7 @@ pub fn write_differences(
 /// If the file cannot be written.
 pub fn write_map(folder: &mut Folder, results: &PlanResults) -> Result<(), RunError> {
     let grid = Grid::new(results);
-    if grid.keys.len() < 2 {
+    if grid.keys.len() < 2 || results.ranking.is_some() {
         return Ok(());
     }
 

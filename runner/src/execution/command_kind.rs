@@ -13,6 +13,8 @@ pub enum CommandKind {
     Sweep,
     /// A search with random scenarios.
     Fuzz,
+    /// A scenario with each fault of a table.
+    Worst,
     /// An exhaustive search of models.
     Check,
     /// The logs of real brokers.

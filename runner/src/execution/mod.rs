@@ -14,6 +14,7 @@ mod not_simulated;
 pub(crate) mod panic;
 pub(crate) mod parts;
 pub(crate) mod plan;
+pub(crate) mod ranking;
 pub(crate) mod real;
 pub(crate) mod results;
 pub(crate) mod rounds;

@@ -8,6 +8,7 @@
 
 mod command;
 mod file;
+mod worst;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::command::{options, quoted};
 pub use self::file::RestoredPlan;
+pub use self::worst::FaultDimension;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
 use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERSION, parallel};
@@ -51,6 +53,8 @@ pub struct Plan {
     pub profiles: Vec<Profile>,
     /// The varied keys; the last varies fastest.
     pub axes: Vec<Axis>,
+    /// The faults that replace those of the scenario; `None` unless the command is `isrlab worst`.
+    pub faults: Option<FaultDimension>,
     /// The seeds of each cell.
     pub seeds: Seeds,
     /// The cell and the seed of each run, in order, if the plan has [only some runs](Self::with_runs).
@@ -94,6 +98,9 @@ struct StoredPlan {
     inputs: Vec<(String, String)>,
     profiles: Vec<String>,
     vary: Vec<String>,
+    /// `--faults` of `isrlab worst`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    faults: Option<u8>,
     seeds: Seeds,
     /// The runs of one round. Only a worker gets them, because they follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -135,6 +142,8 @@ pub struct Cell {
     pub layout: Arc<Layout>,
     /// Judges the observations of each run.
     pub policy: Policy,
+    /// Whether a run is repeated with a longer load while the cluster is still recovering.
+    pub(crate) lasts_until_recovery: bool,
 }
 
 impl Cell {
@@ -151,14 +160,15 @@ impl Cell {
                 gate: Gate::default().with_scenario(&scenario),
                 ..Policy::default()
             },
+            lasts_until_recovery: false,
             scenario,
             spec,
         })
     }
 
-    /// Whether the fuzzer drew the scenario.
-    pub(crate) fn is_fuzzed(&self) -> bool {
-        self.policy.source == Source::Fuzzer
+    /// Whether a search has chosen the faults. Such a fault often has no effect.
+    pub(crate) fn is_searched(&self) -> bool {
+        matches!(self.policy.source, Source::Fuzzer | Source::FaultTable(_))
     }
 
     /// Returns the cell with other rules in its cluster. `profile` replaces the one that its scenario has adapted.
@@ -176,10 +186,11 @@ impl Cell {
         Some(cell)
     }
 
-    /// Fixes the length of the load. A fuzzed run ends it early, and a repetition must not end it at another time.
-    pub(crate) fn end_load_at(&mut self, duration_ns: u64) {
+    /// Fixes the length of the load. A search ends it early, and a repetition must not end it at another time.
+    pub fn end_load_at(&mut self, duration_ns: u64) {
         self.spec.duration = SimDuration::from_nanos(duration_ns);
         self.spec.ends_after_recovery = false;
+        self.lasts_until_recovery = false;
     }
 }
 
@@ -191,6 +202,7 @@ impl Plan {
             reference: reference.to_owned(),
             profiles: scenario.selected().to_vec(),
             axes: Vec::new(),
+            faults: None,
             seeds: Seeds {
                 first: scenario.seed(),
                 count: 1,
@@ -325,7 +337,8 @@ impl Plan {
     /// Returns the cell whose runs stand for `cell`.
     /// That cell has the first value of each key that cannot affect the profile.
     pub fn source(&self, cell: usize) -> usize {
-        let mut point = 0;
+        // The fault of `isrlab worst` is the digit before those of the keys.
+        let mut point = cell / self.cells();
         for (axis, value) in self.point(cell) {
             point *= axis.values().len();
             if self.affects(axis, self.profile(cell)) {
@@ -438,6 +451,8 @@ impl Plan {
                 CommandKind::Fuzz => !scenario.is_built_in() && !self.reference.is_empty(),
                 // The expectations of a built-in scenario describe the simulation. Real brokers show only some.
                 CommandKind::Reproduce => false,
+                // Other faults change a built-in scenario.
+                CommandKind::Worst => false,
                 _ => self.has_applying_expectation(),
             };
         Strictness::of(self.strict, &self.gate, expects_something)
@@ -507,6 +522,9 @@ impl Plan {
     /// # Errors
     /// If the scenario is invalid with the values of this cell.
     pub fn prepare(&self, number: usize) -> Result<Cell, RunError> {
+        if let Some(case) = self.case_number(number) {
+            return self.prepare_case(number, case);
+        }
         let build = |scenario| self.cell_with(number, scenario);
         if self.axes.is_empty() {
             return build(self.scenario.clone()).map_err(RunError::refused);
@@ -662,6 +680,7 @@ impl Plan {
                 .iter()
                 .map(|axis| axis.source_text().to_owned())
                 .collect(),
+            faults: self.faults.as_ref().map(|faults| faults.faults_max),
             seeds: self.trial.unwrap_or(self.seeds),
             listed,
             is_trial: self.trial.is_some(),
@@ -700,6 +719,7 @@ impl Plan {
                 .iter()
                 .map(|text| text.parse().map_err(invalid))
                 .try_collect()?,
+            faults: stored.faults.map(FaultDimension::new),
             seeds: stored.seeds,
             listed: stored.listed.map(Arc::from),
             strict: stored.strict,

@@ -22,6 +22,7 @@ use crate::execution::estimates::{Moments, Quantiles};
 use crate::execution::evaluate::of_expectation;
 use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::PartReader;
+use crate::execution::ranking::Ranking;
 use crate::{
     Check, CheckId, CheckKind, CheckTotal, Fact, Gap, MAIN_METRICS, Observation, Observed, Outcome,
     Parts, Plan, ProfileComparison, RunError, RunRecord, SeedTrial, Seeds, Statistic, Status,
@@ -59,6 +60,9 @@ pub struct PlanResults {
     pub not_simulated: BTreeSet<String>,
     /// `None` unless the scenarios were random.
     pub search: Option<FuzzFindings>,
+    /// `None` unless the command is `isrlab worst`.
+    #[serde(skip)]
+    pub ranking: Option<Ranking>,
     /// The seeds that a replay has tried, if its plan has [further ones](Plan::with_further_seeds). `checks` then add up
     /// all of them, but `cells` have only the shown one.
     #[serde(skip)]
@@ -224,7 +228,7 @@ impl CellResult {
     }
 
     /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.
-    fn add(&mut self, record: &RunRecord, plan: &Plan) {
+    pub(crate) fn add(&mut self, record: &RunRecord, plan: &Plan) {
         let keeps_quantiles = plan.cells() == 1;
         let outcome = record.outcome();
         self.cell = record.cell;
@@ -368,6 +372,7 @@ impl PlanResults {
             not_validated: BTreeSet::new(),
             not_simulated: BTreeSet::new(),
             search: None,
+            ranking: None,
             trial: None,
             stop,
         }
@@ -424,7 +429,8 @@ impl PlanResults {
         totals.sort_by_key(|total| total.check.kind);
         self.checks
             .extend(totals.into_iter().map(|total| CheckTotal {
-                cell: Some(number),
+                // In `isrlab worst`, a total already has the cell with the fault of its run.
+                cell: total.cell.or(Some(number)),
                 profile: cell.profile.to_owned(),
                 settings: plan.settings(number).join(", "),
                 command: match total.seed {
@@ -567,9 +573,9 @@ impl PlanResults {
         self.checks.iter().filter(move |total| total.check.id == id)
     }
 
-    /// Returns the results that stand for a cell: those of its [source](Plan::source). `None` without a finished run.
+    /// Returns the results that stand for a cell: those of its [combination](Plan::combination_of). `None` without a finished run.
     pub fn cell(&self, number: usize) -> Option<&CellResult> {
-        let source = self.plan.source(number);
+        let source = self.plan.combination_of(number);
         let index = self.cells.binary_search_by_key(&source, |cell| cell.cell);
         index.ok().map(|index| &self.cells[index])
     }

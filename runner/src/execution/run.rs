@@ -3,6 +3,8 @@
 //! [`simulate`] only runs the simulator. [`run`] also judges the result, and returns a [`RunRecord`] with the metrics
 //! and the checks. Commands save and add up those records.
 
+pub(crate) mod length;
+
 use std::collections::BTreeSet;
 
 use isrlab_protocol::formula::{Formula, ReaderKind};
@@ -20,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::throttle_lists::WithLists;
 use super::{evaluate, not_simulated, settling, unused, unvalidated};
 use crate::execution::digest::{RunDigest, lacks_test};
-use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Statistic};
+use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Source, Statistic};
 use isrlab_verdicts::harm::PRICED;
 
 /// A run that reached its end.
@@ -43,9 +45,12 @@ impl FinishedRun {
         let judged = |observation| Check::new(observation, policy);
         let mut seen = evaluate::observations(cell, expectations, &summary);
         seen.extend(unused::observations(cell, &summary));
-        // In a search, one run that tests a required property is enough, and random faults meet every simplification.
-        if !cell.is_fuzzed() {
+        // Random faults meet every simplification.
+        if policy.source != Source::Fuzzer {
             seen.extend(not_simulated::observations(cell, &summary));
+        }
+        // In a search, one run that tests a required property is enough.
+        if !cell.is_searched() {
             seen.extend(policy.gate.untested(seen.iter()));
         }
         let mut checks: Vec<_> = seen.into_iter().map(judged).collect();
@@ -97,9 +102,9 @@ pub struct ProducerRecord {
 }
 
 impl ProducerRecord {
-    /// Returns a record for each producer of a run; none for a fuzzed run.
+    /// Returns a record for each producer of a run; none in a search.
     fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
-        if cell.is_fuzzed() {
+        if cell.is_searched() {
             return Vec::new();
         }
 
@@ -138,9 +143,9 @@ pub struct FormulaRecord {
 }
 
 impl FormulaRecord {
-    /// Returns a record for each formula of a run; none for a fuzzed run.
+    /// Returns a record for each formula of a run; none in a search.
     fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
-        if cell.is_fuzzed() {
+        if cell.is_searched() {
             return Vec::new();
         }
 
@@ -189,10 +194,10 @@ pub struct RunRecord {
     pub cost: u64,
     /// The value of each metric, in the order of [`METRICS`].
     pub metrics: Vec<Option<MetricValue>>,
-    /// The results of each producer, in the order of the scenario. Empty for a fuzzed or real run.
+    /// The results of each producer, in the order of the scenario. Empty in a search, and for a real run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub producers: Vec<ProducerRecord>,
-    /// The results of each formula for the lag, in the order of the reports. Empty for a fuzzed or real run.
+    /// The results of each formula for the lag, in the order of the reports. Empty in a search, and for a real run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub formulas: Vec<FormulaRecord>,
     /// The checks of the run's properties, invariants, expectations, faults and harms.
@@ -339,7 +344,7 @@ pub fn run(
     };
 
     let checks = &mut run.record.checks;
-    if !cell.is_fuzzed()
+    if !cell.is_searched()
         && let Some(listed) = WithLists::of(cell, &run.summary, checks)
     {
         let keep_going = &mut |_| keep_going(cell.spec.end_of_load());
@@ -382,7 +387,7 @@ fn run_once(
     Ok(summary.map(|summary| FinishedRun::new(cell, seed, &expectations, summary)))
 }
 
-/// Like [`run`], and returns only the record.
+/// Like [`run`], and returns only the record. A cell of `isrlab worst` gets the time that it needs to recover.
 ///
 /// # Errors
 /// As for [`simulate`].
@@ -391,7 +396,13 @@ pub fn run_unobserved(
     seed: u64,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunRecord>, RunError> {
-    Ok(run(cell, seed, Sampling::ForChecks, &mut NoObserver, keep_going)?.map(|run| run.record))
+    let mut run_with =
+        |cell: &Cell| run(cell, seed, Sampling::ForChecks, &mut NoObserver, keep_going);
+    let mut latest = run_with(cell)?;
+    if cell.lasts_until_recovery {
+        latest = length::until_recovery(cell, latest, run_with)?;
+    }
+    Ok(latest.map(|run| run.record))
 }
 
 /// An event costs one more for each such number of replicas. Measured: 0.14 µs with 3 replicas, and 0.4 to 1.4 µs with 4,500.

@@ -41,8 +41,8 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
     }
     checks.extend(topics(cell, summary));
 
-    // Random faults often miss.
-    if cell.is_fuzzed() {
+    // The faults of a search often miss.
+    if cell.is_searched() {
         return checks;
     }
     checks.extend(faults(cell, summary));
@@ -143,6 +143,15 @@ fn topics(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
         checks.push(check(ScenarioPart::Topic(topic.name.clone()), unused));
     }
     checks
+}
+
+/// Observes that `isrlab worst` cannot test a topic, because nothing writes to it.
+pub(crate) fn unwritten_topic(name: &str) -> Observation {
+    let unused = Unused {
+        reason: "nothing writes to it, so no fault has tested it".into(),
+        remedy: "a producer for it",
+    };
+    check(ScenarioPart::Topic(name.to_owned()), Some(unused))
 }
 
 /// A fault is unused if no record met it, and it destroyed or copied none.

@@ -2,4 +2,6 @@
 
 mod experiment;
 pub mod fuzz;
+mod replaced;
 pub mod shrink;
+pub mod worst;

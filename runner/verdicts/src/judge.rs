@@ -53,10 +53,23 @@ pub enum Source {
     Simulation,
     /// A simulation with random faults. Known bugs are findings there.
     Fuzzer,
+    /// A simulation with faults of `isrlab worst`. Its table marks a run that depends on something not simulated.
+    FaultTable(AllowedLosses),
     /// A run on real brokers. It asks whether that build has a bug, so nothing excuses a violated guarantee.
     RealBrokers,
     /// The search of a model.
     Model,
+}
+
+/// What a loss fails in `isrlab worst`, if Kafka does not promise to prevent it. That depends on the faults of its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AllowedLosses {
+    /// A test fails, because safe settings survive these faults.
+    FailTests,
+    /// Only an expectation about losses fails.
+    FailExpectations,
+    /// Not even an expectation fails, because no settings survive these faults.
+    FailNothing,
 }
 
 /// Why a violation or a missing test does not fail its command.
@@ -69,7 +82,7 @@ pub enum Excuse {
     AllowedByName,
     /// See [`Foreseen::KnownRisk`].
     KnownRisk,
-    /// Kafka promises nothing with these settings, and the command is no test.
+    /// Kafka promises nothing with these settings, and the command is no test or has [such faults](AllowedLosses).
     AllowedBySettings,
 }
 
@@ -87,6 +100,13 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
     use {CheckKind::*, Observed::*, Outcome::*};
     let is_test = policy.strictness.is_test();
     let is_real = policy.source == Source::RealBrokers;
+    let losses = match policy.source {
+        Source::FaultTable(losses) => Some(losses),
+        _ => None,
+    };
+    let fails_on_losses = is_test && matches!(losses, None | Some(AllowedLosses::FailTests));
+    let is_unavoidable =
+        losses == Some(AllowedLosses::FailNothing) && observation.allowing_settings.is_some();
     let is_required = policy.gate.demands(observation);
     let is_allowed = || policy.gate.allows(observation);
 
@@ -103,7 +123,12 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (Violated(Foreseen::KnownRisk), _) if policy.source != Source::Fuzzer => {
             (Tolerated, Some(Excuse::KnownRisk))
         }
-        (Violated(_), AllowedLoss) if !is_test => (Tolerated, Some(Excuse::AllowedBySettings)),
+        (Violated(_), AllowedLoss) if !fails_on_losses => {
+            (Tolerated, Some(Excuse::AllowedBySettings))
+        }
+        (Violated(_), Expectation) if is_unavoidable => {
+            (Tolerated, Some(Excuse::AllowedBySettings))
+        }
         (Violated(_), _) => (Failed, None),
 
         (NotPromised, _) if is_required => (Incomplete, None),
@@ -114,6 +139,7 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (NotTested(Gap::ScenarioChanged), _) if policy.strictness != Strictness::Strict => {
             (NotApplicable, None)
         }
+        (NotTested(_), NotSimulated) if losses.is_some() => (NotApplicable, None),
         (NotTested(_), Part | NotSimulated) if is_allowed() => {
             (Passed, Some(Excuse::AllowedByName))
         }

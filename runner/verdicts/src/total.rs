@@ -22,6 +22,9 @@ pub struct CheckTotal {
     pub check: Check,
     /// The seed of that run.
     pub seed: Option<u64>,
+    /// In `isrlab worst`: the name of that run's fault, unless the check passed. Otherwise it is empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub fault: String,
     /// The number of runs with that status.
     pub runs: u64,
     /// The command that shows a violation; otherwise empty.
@@ -73,6 +76,7 @@ impl From<Check> for CheckTotal {
             outcome: check.outcome,
             check,
             seed: None,
+            fault: String::new(),
             runs: 0,
             command: String::new(),
         }
@@ -141,6 +145,7 @@ impl CheckTotal {
                 total.runs += self.runs;
                 if is_worse(&self.check, &total.check) {
                     total.check = self.check;
+                    total.cell = self.cell;
                     total.seed = self.seed;
                 }
             }

@@ -71,7 +71,7 @@ pub enum Untried {
     Unrelated(String),
     /// The scenario is invalid with its earlier value.
     Needed(String),
-    /// It sets the duration, or a client's library or version, which a repetition keeps. Or it sets the bugs of Kafka,
+    /// It sets the duration, the voters, or a client's library or version, which a repetition keeps. Or it sets the bugs of Kafka,
     /// which have their own experiment.
     Kept(String),
 }
@@ -115,7 +115,12 @@ impl<'a> Reversals<'a> {
         if self.clusters.contains(&cluster) {
             return;
         }
-        if cluster.duration != own.duration || cluster.profile.defects != own.profile.defects {
+        // Without voters, the simulated controller survives every fault. No real cluster can do that.
+        let loses_voters = cluster.quorum.voters.is_empty() && !own.quorum.voters.is_empty();
+        if cluster.duration != own.duration
+            || cluster.profile.defects != own.profile.defects
+            || loses_voters
+        {
             self.untried = Some(Untried::Kept(self.key.clone()));
             return;
         }

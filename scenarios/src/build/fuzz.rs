@@ -27,11 +27,8 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     let at = root.entry("fuzz");
     let is_random_cluster = table.random_cluster == Some(true);
     let is_safe = table.safe != Some(false);
-    let commits_with_one_copy = if is_random_cluster {
-        file.setting("min.insync.replicas") == Some(1)
-    } else {
-        spec.effective_min_isrs().any(|minimum| minimum < 2)
-    };
+    // A test loses one disk of the user's own cluster, whatever its settings are.
+    let commits_with_one_copy = is_random_cluster && file.setting("min.insync.replicas") == Some(1);
 
     for (index, &kind) in table.kinds.iter().enumerate() {
         let needed = if kind.needs_mirror() && !is_random_cluster && file.mirrors.is_empty() {
@@ -43,7 +40,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
         } else if kind == FaultKind::UncleanElection && is_safe {
             "safe = false"
         } else if kind.loses_data() && commits_with_one_copy && is_safe {
-            "min.insync.replicas of 2 or more in every partition, or safe = false"
+            "min.insync.replicas of 2 or more, or safe = false"
         } else {
             continue;
         };

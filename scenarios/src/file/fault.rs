@@ -154,7 +154,7 @@ pub struct Fault {
     #[serde(rename = "one.in")]
     #[schemars(range(min = 2, max = 1_000_000))]
     pub one_in: Option<u32>,
-    /// Whether the controller dies, or only pauses and then continues. Default: `"crash"`.
+    /// Whether the controller dies, or only pauses. Voters replace a paused one after their timeout. Default: `"crash"`.
     pub how: Option<FailoverCause>,
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FaultKind, NonZeroDuration};
 
-/// Limits for `isrlab fuzz`; other commands ignore them. Each run gets random faults in place of
+/// Limits for `isrlab fuzz`; `isrlab worst` reads `kinds` and `length.max`. Each run gets random faults in place of
 /// the `[[fault]]` tables.
 ///
 /// Their times `at` are within `duration`. A fault that follows an event or repeats can start

@@ -127,6 +127,15 @@ impl ClusterSpec {
             .chain(groups)
     }
 
+    /// Whether a fault with this effect decides how long the controller is inactive. The pause of an active voter does
+    /// not, because the other voters replace it.
+    pub fn suspends_controller(&self, effect: &FaultEffect) -> bool {
+        match effect {
+            FaultEffect::Controller(FailoverCause::Pause, _) => self.quorum.voters.is_empty(),
+            effect => matches!(effect, FaultEffect::Controller(..)),
+        }
+    }
+
     /// Returns how long a broker can need to replace a connection whose packets were dropped.
     pub fn reconnect_time(&self) -> SimDuration {
         SYN_WAIT_MAX.max(self.replication.controller_socket_timeout)

@@ -786,6 +786,9 @@ impl Cluster {
 
             // The network has already caught the message, and keeps it until the fault ends.
             FaultEffect::Hold { .. } => true,
+            FaultEffect::Controller(_, length) if !self.spec.suspends_controller(&spec.effect) => {
+                self.quorum.pause_active(now + length)
+            }
             FaultEffect::Controller(cause, _) => self.stop_controller(cause, observer),
             FaultEffect::Admin(ref command) => self.send_command(index, command, observer),
             FaultEffect::Partition(target, action) => {
@@ -1173,7 +1176,7 @@ impl Cluster {
                 .faults
                 .iter()
                 .filter(|fault| !fault.active.is_empty())
-                .any(|fault| matches!(fault.spec.effect, FaultEffect::Controller(..)))
+                .any(|fault| self.spec.suspends_controller(&fault.spec.effect))
         {
             self.controller(observer, |node, cx| {
                 node.resume_replaced(cx);

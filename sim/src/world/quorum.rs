@@ -66,7 +66,7 @@ pub(super) struct Quorum {
     phase: Phase,
     /// The index of the voter that is active, or was so last.
     active: usize,
-    /// The process of each voter. Voters that are brokers do not use their entry.
+    /// The process of each voter. Voters that are brokers use only `paused_until`.
     dedicated: Vec<Process>,
     following: Vec<Following>,
     /// Whether each voter has lost its disk, and has not reached an active controller since.
@@ -115,6 +115,14 @@ impl Quorum {
             self.has_empty_disk[voter] = true;
             self.has_lost_metadata |= spec.has_majority(|voter, _| self.has_empty_disk[voter]);
         }
+    }
+
+    /// Pauses the active voter, but not a broker in the same process. Returns whether a voter was active.
+    pub(super) fn pause_active(&mut self, until: SimTime) -> bool {
+        if self.has_active() {
+            self.dedicated[self.active].paused_until = until;
+        }
+        self.has_active()
     }
 
     pub(super) fn lacks_majority(&self) -> bool {
@@ -240,7 +248,7 @@ impl Cluster {
             paused_until: if machine.is_paused() {
                 SimTime::MAX
             } else {
-                SimTime::ZERO
+                self.quorum.dedicated[voter].paused_until
             },
             // Only a controlled shutdown flushes all logs.
             was_shut_down: !broker.may_be_unflushed(),

@@ -39,6 +39,12 @@ fn a_silent_broker_is_fenced_in_time_whatever_happens_to_the_controller() {
 }
 
 #[test]
+fn voters_replace_a_paused_controller_which_then_fences() {
+    let pause = "name = 'c', kind = 'controller-failover', how = 'pause', at = '5s', for = '80s'";
+    require_fencing(&[CRASH, pause], "--set controller.voters=[3,4,5]").code(0);
+}
+
+#[test]
 fn fencing_is_not_tested_without_a_silent_broker_or_an_active_controller() {
     let short_pause = "name = 'pause', kind = 'pause', broker = 1, at = '10s', for = '5s'";
     require_fencing(&[short_pause], "").code(3);

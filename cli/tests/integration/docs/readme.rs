@@ -295,7 +295,7 @@ fn the_guide_to_ci_works() {
 
     // Each line of the workflow passes with the options that the action adds.
     let workflow = runner.lab.read("kafka.yml");
-    for input in ["replay", "fuzz", "check"] {
+    for input in ["replay", "worst", "fuzz", "check"] {
         let (_, rest) = workflow.split_once(&format!(" {input}: |\n")).unwrap();
         let indent = " ".repeat(12);
         assert!(rest.starts_with(&indent), "{input} has no lines");
@@ -320,7 +320,7 @@ fn the_guide_to_ci_works() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_guides_to_sweeps_and_searches_work() {
-    for guide in ["sweep", "fuzzing", "own-formula"] {
+    for guide in ["sweep", "worst", "fuzzing", "own-formula"] {
         // The test of the formula below runs the whole map.
         PageRunner::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
             .follow(&format!("docs/guides/{guide}.md"));

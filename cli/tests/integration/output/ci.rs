@@ -197,6 +197,7 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
     let output = action(&lab)
         .env("REPLAY", "bad.toml\n\n'good.toml'\n$(touch injected)")
         .env("SWEEP", "good.toml --seeds 2 --no-files")
+        .env("WORST", "missing.toml")
         .env("CHECK", "mirror-lag --records 2 --rule 'end_offset - lro'")
         .env("FUZZ", "good.toml --seeds 1 --no-shrink --no-files")
         .output()
@@ -204,7 +205,8 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("::error file=bad.toml"));
     let summary = lab.read("summary.md");
-    assert_eq!(summary.matches("```text").count(), 6);
+    assert_eq!(summary.matches("```text").count(), 7);
+    assert!(summary.contains("$ isrlab worst missing.toml"));
     assert_eq!(summary.matches("Counterexample to").count(), 1);
     let headings = summary.lines().filter_map(|line| line.strip_prefix("### "));
     assert_eq!(
@@ -214,6 +216,7 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
             "Passed.",
             "No verdict: see the log",
             "Passed.",
+            "No verdict: see the log",
             "Failed: 2 properties.",
             "Failed: 2 findings."
         ],

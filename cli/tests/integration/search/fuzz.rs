@@ -586,7 +586,10 @@ fn a_bad_table_is_refused_with_its_line() {
         ),
         ("kinds = \"mirror-crash\"", "it needs a [[mirror]]"),
         ("kinds = \"unclean-election\"", "it needs safe = false"),
-        ("kinds = \"disk-loss\"", "or safe = false"),
+        (
+            "kinds = 'disk-loss'\nrandom.cluster = true\n[settings]\nmin.insync.replicas = 1",
+            "or safe = false",
+        ),
         ("faults.max = 0", "faults.max"),
     ] {
         let lab = lab_with(&format!("[fuzz]\n{line}\n"));

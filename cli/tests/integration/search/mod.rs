@@ -1,4 +1,4 @@
-//! The commands with many runs: `sweep`, `fuzz` and `shrink`.
+//! The commands with many runs: `sweep`, `worst`, `fuzz` and `shrink`.
 
 mod fuzz;
 mod parts;
@@ -6,3 +6,4 @@ mod shrink;
 mod sweep;
 mod sweep_differences;
 mod sweep_output;
+mod worst;

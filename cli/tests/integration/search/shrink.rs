@@ -6,7 +6,7 @@ use isrlab_reports::story::Story;
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
 use isrlab_runner::{Control, Finding};
 use isrlab_scenarios::Scenario;
-use isrlab_scenarios::file::{BrokerRef, FaultKind};
+use isrlab_scenarios::file::{BrokerRef, FaultKind, Node};
 
 use crate::common::{Lab, SMALL, unwrapped};
 
@@ -64,6 +64,23 @@ fn shrunk(text: &str) -> Shrunk {
         shrunk.runs
     );
     shrunk
+}
+
+#[test]
+fn a_leader_that_is_cut_off_does_not_become_a_client_that_is() {
+    let result = shrunk(
+        r#"
+title = "Cut"
+duration = "40s"
+compare = "kafka-4.4"
+brokers = 3
+topic = [{ name = "a", replicas = [1, 2, 3] }]
+producer = [{ name = "p", rate = "2/s" }]
+fault = [{ name = "cut", kind = "partition", from = ["p", 1], at = "5s", for = "20s" }]
+expect = [{ that = "writes resume", holds = "unavailable_ms_max < 10s" }]
+"#,
+    );
+    assert_eq!(result.scenario.file().faults[0].from, [Node::Broker(1)]);
 }
 
 #[test]

@@ -433,8 +433,10 @@ pub(super) fn verdict(results: &PlanResults, problems: &[Problem<'_>]) -> Headli
         .partition(|problem| problem.main.is_expected());
     let shown = expected.iter().map(|problem| demonstrated(&problem.main));
     let plan = &results.plan;
-    let is_exploration = matches!(plan.kind, CommandKind::Replay | CommandKind::Sweep)
-        && !plan.strictness().is_test();
+    let is_exploration = matches!(
+        plan.kind,
+        CommandKind::Replay | CommandKind::Sweep | CommandKind::Worst
+    ) && !plan.strictness().is_test();
     let reason = match listed(shown.unique()) {
         names if names.is_empty() && is_exploration => "nothing was expected".to_owned(),
         names if names.is_empty() => names,

@@ -23,15 +23,19 @@ mod search;
 mod story;
 mod subjects;
 mod timestamps;
+mod worst;
 
 use isrlab_protocol::profile::Fix;
 use isrlab_runner::folder::{Folder, REPORT_FILE};
-use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Plan, PlanResults, TrialEnd, VERSION};
+use isrlab_runner::{
+    CheckId, CheckKind, Fact, Finding, Gap, Observed, Plan, PlanResults, TrialEnd, VERSION,
+};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 pub use real::reproduction;
 pub use search::search;
 use serde_json::json;
+pub use worst::{replay_command, worst};
 
 use self::cells::CellMarks;
 use self::checks::Problem;
@@ -500,6 +504,23 @@ fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
         rates,
         clients::differences(specs)
     )
+}
+
+/// Says that a search has replaced the scenario's faults, and names the checks that need them; `None` if it had none.
+fn replaced_faults(results: &PlanResults) -> Option<String> {
+    results.plan.scenario.file().faults.first()?;
+    let totals = results.checks.iter();
+    let replaced =
+        totals.filter(|total| total.check.result == Observed::NotTested(Gap::Inapplicable));
+    let replaced = replaced.map(|total| format!("\"{}\"", total.check.name));
+    let replaced = replaced.unique().collect_vec();
+
+    let start = "The search uses its own faults instead of the scenario's";
+    Some(match replaced.len() {
+        0 => format!("{start}."),
+        1 => format!("{start}, so {} does not apply.", replaced[0]),
+        _ => format!("{start}, so {} do not apply.", human::listed(replaced)),
+    })
 }
 
 /// Says that a test has fewer seeds than usual, and how to run them all.

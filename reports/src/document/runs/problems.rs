@@ -47,7 +47,7 @@ pub(super) fn entries(
 }
 
 /// Builds the entry of a problem in a replay, a sweep or a real run.
-fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
+pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
     let group = &problem.main;
     let mut entry = explained(results, problem);
     add_evidence(&mut entry, results, group, runs);
@@ -398,6 +398,11 @@ pub(super) fn add_evidence(
         let more = count(by_line.len() - QUOTED_MAX);
         entry.add(label, format!("checks.csv has {more} more"));
     }
+}
+
+/// The [`WhichRuns`] of a search, whose entries name their runs in a line of their own.
+pub(super) fn no_runs(_: &PlanResults, _: &CheckTotal) -> String {
+    String::new()
 }
 
 /// The [`WhichRuns`] of a replay or a sweep: the combination, the seed, and the number of seeds with that result.

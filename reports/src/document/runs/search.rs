@@ -11,8 +11,8 @@ use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::{ClassicResult, Example};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Fact, Finding, Gap, Observed, Outcome, PlanResults,
-    RunDifference, Status, quoted,
+    CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, PlanResults, RunDifference, Status,
+    quoted,
 };
 use isrlab_scenarios::{ALLOW_ALL, CheckNames};
 use isrlab_sim::event::Cause;
@@ -21,7 +21,7 @@ use itertools::Itertools;
 use maud::html;
 
 use super::checks::{self, Group, Problem};
-use super::problems;
+use super::problems::{self, no_runs};
 use crate::document::{
     Block, Document, Entry, Headline, Mark, Section, TableBuilder, play_command,
 };
@@ -119,10 +119,6 @@ fn is_broken_by_loss(results: &PlanResults, limit: &Group<'_>, loss: &Group<'_>)
         && loss.check().is(Property::CommittedIsKept)
         && first_run(limit).is_some_and(|run| Some(run) == first_run(loss))
         && runs(limit) <= runs(loss)
-}
-
-fn no_runs(_: &PlanResults, _: &CheckTotal) -> String {
-    String::new()
 }
 
 fn finding_of(group: &Group<'_>) -> Option<Finding> {
@@ -484,19 +480,7 @@ fn caveats(results: &PlanResults, findings: &[Problem<'_>]) -> Vec<String> {
         sentences.push(format!("Not tried: {}.", untried.join("; ")));
     }
 
-    let totals = results.checks.iter();
-    let replaced =
-        totals.filter(|total| total.check.result == Observed::NotTested(Gap::Inapplicable));
-    let replaced = replaced.map(|total| format!("\"{}\"", total.check.name));
-    let replaced = replaced.unique().collect_vec();
-    if !results.plan.scenario.file().faults.is_empty() {
-        let start = "The search uses its own faults instead of the scenario's";
-        sentences.push(match replaced.len() {
-            0 => format!("{start}."),
-            1 => format!("{start}, so {} does not apply.", replaced[0]),
-            _ => format!("{start}, so {} do not apply.", listed(replaced)),
-        });
-    }
+    sentences.extend(super::replaced_faults(results));
 
     let excused = results.about(Fact::RunsWithAllowedViolation);
     let excused_runs: u64 = excused.map(|total| total.runs).sum();

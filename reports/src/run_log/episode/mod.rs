@@ -11,10 +11,16 @@ use std::ops::Range;
 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::BrokerChangeKind;
+use itertools::{Itertools, chain};
 pub(crate) use reason::Reason;
 pub use reason::describe_outage;
 
 use super::partition::PartitionHistory;
+
+/// A summary has a reason if that explains more than the outage's length divided by this number.
+const MAJOR_DIVISOR: u64 = 4;
+/// The most reasons in a summary.
+const SUMMARISED_MAX: usize = 2;
 
 /// A change of a broker, with its time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -107,6 +113,25 @@ impl Impact {
             Reason::Only(_) => (2, Reverse(None)),
             _ => (1, Reverse(self.wait_ns_by_reason.get(reason))),
         });
+    }
+
+    /// Gives the main reasons for the longest outage in few words, which name no broker and no fault.
+    pub(crate) fn summary(&self) -> String {
+        let is_major = |reason: &&Reason| {
+            let wait_ns = self.wait_ns_by_reason.get(*reason);
+            wait_ns.is_some_and(|&ns| ns > self.unavailable_ns / MAJOR_DIVISOR)
+        };
+        let major = chain!(&self.main_reason, self.reasons.iter().filter(is_major));
+        let mut texts = major
+            .filter_map(Reason::summary)
+            .unique()
+            .take(SUMMARISED_MAX)
+            .sorted()
+            .collect_vec();
+        if texts.is_empty() {
+            texts.extend(self.reasons.iter().find_map(Reason::summary));
+        }
+        texts.join("; ")
     }
 
     /// Combines the impacts of episodes.

@@ -185,6 +185,31 @@ impl Reason {
         wordings.map(str::to_owned)
     }
 
+    /// Returns a label that names no broker and no fault; `None` if the reason says only which fault or producer it was.
+    pub(super) fn summary(&self) -> Option<String> {
+        let text = match self {
+            Self::DuringFault(_) | Self::AfterFault(_) | Self::Only(_) => return None,
+            Self::Obstacle(LeaderStopped | LeaderPaused) => "no failover yet",
+            Self::Obstacle(LeaderCutOff) | Self::ProducerCutOff(_) => {
+                "producers cannot reach the leader"
+            }
+            Self::Obstacle(UnderMinIsr) => "below min ISR",
+            Self::Obstacle(WaitsForFollower(_) | FollowerRetransmits(_))
+            | Self::SlowFollower(_) => "commits wait for a follower",
+            Self::Obstacle(LeaderSlow) | Self::SlowLeaderDisk => "the leader stays slow",
+            Self::SlowFollowerDisk(_) => "a slow follower stays in sync",
+            Self::OldLeader(_) => "producers wait for the old leader",
+            Self::NoController(_) | Self::ControllerLost => "no active controller",
+            Self::NoMajority | Self::NoMajorityOrReplicas => "no majority of voters",
+            Self::OldController(_) => "the leader waits for the old controller",
+            Self::RoundTrips(_) => "batches queue for round trips",
+            Self::Throttled(_) => "a follower is throttled",
+            Self::Fenced(_) => "a running broker is fenced",
+            _ => return Some(self.to_string()),
+        };
+        Some(text.to_owned())
+    }
+
     /// Returns a clause in lower case and in the past tense. `events` are those of the incident.
     pub(crate) fn clause(&self, events: &[BrokerEvent]) -> String {
         let [_, clause] = self.wordings();

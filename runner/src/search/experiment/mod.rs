@@ -17,7 +17,8 @@ mod settings;
 
 use std::collections::BTreeMap;
 
-use isrlab_scenarios::Reversal;
+use isrlab_protocol::Profile;
+use isrlab_scenarios::{Reversal, Scenario};
 use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
@@ -26,8 +27,10 @@ use self::settings::UsersChanges;
 use crate::execution::budget::{Budget, LeftOut};
 use crate::execution::digest::RunDigest;
 use crate::execution::fuzz_results::Example;
+use crate::search::replaced::as_written;
 use crate::{
-    Check, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, RunError, run_unobserved,
+    Cell, Check, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, RunError,
+    run_unobserved,
 };
 use isrlab_verdicts::Explanation;
 
@@ -45,12 +48,12 @@ impl Experiment<'_, '_> {
         let of_bugs = self.test_bugs(check, runs, &mut explanation);
         explanation.has_left_out = of_changes.is_err() || of_bugs.is_err();
 
-        // If no cause was found, run more seeds to report how often the check fails. `isrlab fuzz` skips this, because
+        // If no cause was found, run more seeds to report how often the check fails. A search skips this, because
         // it already counts its failed runs.
         let lacks_cause = can_be_unnamed_bug(check)
             && check.allowing_settings.is_none()
             && explanation.advice().next().is_none();
-        if lacks_cause && !self.original.is_fuzzed() {
+        if lacks_cause && !self.original.is_searched() {
             // Ignore an exhausted budget: the seeds that did run are still worth reporting.
             let _ = self.sample(changes, &check.id);
             let sample = self.summarise(changes, check);
@@ -92,6 +95,10 @@ impl PlanResults {
         if self.search.is_some() {
             self.explain_examples(budget);
             return Ok(());
+        }
+
+        if self.ranking.is_some() {
+            return self.explain_worst_faults(budget);
         }
 
         self.explain_cells(budget)?;
@@ -160,6 +167,48 @@ impl PlanResults {
         Ok(())
     }
 
+    /// Explains each failed check of `isrlab worst` in the run that a report quotes.
+    fn explain_worst_faults(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
+        let plan = &self.plan;
+        let failed = self
+            .checks
+            .iter()
+            .filter(|total| can_depend_on_changes(&total.check));
+        let quoted = failed.clone().filter_map(|total| {
+            let same = failed
+                .clone()
+                .filter(|other| other.check.key() == total.check.key());
+            CheckTotal::quoted(same)
+        });
+        let quoted = quoted.cloned().collect_vec();
+
+        for total in self
+            .checks
+            .iter_mut()
+            .filter(|total| quoted.contains(total))
+        {
+            let Some(run) = self
+                .ranking
+                .as_ref()
+                .and_then(|ranking| ranking.run_of(total))
+            else {
+                continue;
+            };
+            let mut cell = plan.prepare(run.cell)?;
+            cell.end_load_at(run.duration_ns);
+
+            let profile = plan.profile(run.cell);
+            let is_same = |check: &Check| {
+                let written = as_written(check, &plan.scenario, profile);
+                written.as_ref().unwrap_or(check).key() == total.check.key()
+            };
+            let base = &plan.cases(run.cell)?.base;
+            let explanation = explain_run(cell, run.seed, base, profile, is_same, budget);
+            total.check.explanation = explanation.map(Box::new);
+        }
+        Ok(())
+    }
+
     fn explain_examples(&mut self, budget: &mut Budget<'_>) {
         let plan = &self.plan;
         let examples = self.search.iter().flat_map(|search| &search.examples);
@@ -195,33 +244,16 @@ fn explain_example(
     plan: &Plan,
     budget: &mut Budget<'_>,
 ) -> Option<Explanation> {
-    if budget.control.is_stopped() {
-        return Some(left_out());
-    }
-
-    let profile = plan.profile(number);
     let scenario = example.scenario(plan).ok()?;
+    let seed = scenario.seed();
     let mut cell = plan.cell_with(number, scenario).ok()?;
     cell.policy = plan.policy();
     cell.end_load_at(example.duration_ns);
 
-    // Run the example again, because the fuzzer does not keep the results of single runs.
-    let keep_going = &mut |_| !budget.control.is_stopped();
-    let record = run_unobserved(&cell, cell.scenario.seed(), keep_going).ok()??;
     let finding = Some(example.finding_in_text(plan));
-    let check = record
-        .checks
-        .iter()
-        .find(|check| Finding::of(check) == finding)?;
-
-    let drawn = cell.scenario.clone();
-    let reverse = |reversal: &Reversal| drawn.with_reversal(reversal, &plan.scenario, profile).ok();
-    let runs = [record.digest()];
-
-    // If more seeds are needed, they run with the example's faults. Only the simulation's seed varies.
-    let mut experiment = Experiment::new(budget, cell);
-    let mut changes = experiment.users_changes(&plan.scenario, profile, reverse, runs.to_vec());
-    let mut explanation = experiment.explain(&mut changes, check, &runs);
+    let is_same = |check: &Check| Finding::of(check) == finding;
+    let profile = plan.profile(number);
+    let mut explanation = explain_run(cell, seed, &plan.scenario, profile, is_same, budget)?;
 
     // Report the fuzzer's seed, which the user has seen. The simulation's seed differs from it if the fuzzer derived
     // this scenario from an earlier scenario.
@@ -229,4 +261,33 @@ fn explain_example(
         remedy.seeds[0] = example.seed;
     }
     Some(explanation)
+}
+
+/// Explains the check that `is_wanted` selects, in a run whose faults have replaced those of the user's scenario `base`.
+/// Returns `None` if the run has no such check.
+fn explain_run(
+    cell: Cell,
+    seed: u64,
+    base: &Scenario,
+    profile: &Profile,
+    is_wanted: impl Fn(&Check) -> bool,
+    budget: &mut Budget<'_>,
+) -> Option<Explanation> {
+    if budget.control.is_stopped() {
+        return Some(left_out());
+    }
+
+    // Do the run again, because a search does not keep the results of single runs.
+    let keep_going = &mut |_| !budget.control.is_stopped();
+    let record = run_unobserved(&cell, seed, keep_going).ok()??;
+    let check = record.checks.iter().find(|check| is_wanted(check))?;
+
+    let drawn = cell.scenario.clone();
+    let reverse = |reversal: &Reversal| drawn.with_reversal(reversal, base, profile).ok();
+    let runs = [record.digest()];
+
+    // If more seeds are needed, they run with the same faults. Only the simulation's seed varies.
+    let mut experiment = Experiment::new(budget, cell);
+    let mut changes = experiment.users_changes(base, profile, reverse, runs.to_vec());
+    Some(experiment.explain(&mut changes, check, &runs))
 }

@@ -127,7 +127,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let long_enough = Fact::LongEnough.into();
         let is_cut_short = status_of(&long_enough) == Some(Status::NotTested);
         let is_newly_cut_short =
-            is_cut_short && !run.untested.contains(&long_enough) && !self.original.is_fuzzed();
+            is_cut_short && !run.untested.contains(&long_enough) && !self.original.is_searched();
         // A longer run can test `recovers` even if the cluster has already settled, because that check needs a minimum
         // time without faults.
         let can_time_help = *id == Property::Recovers.into() || is_cut_short;
@@ -261,7 +261,7 @@ impl<'a, 'b> Experiment<'a, 'b> {
         // before the cluster has settled.
         let has_lost_test = lacks_test(check)
             && !original.untested.contains(&check.id)
-            && !self.original.is_fuzzed();
+            && !self.original.is_searched();
 
         match check.id {
             _ if original.violates(&check.id) => None,

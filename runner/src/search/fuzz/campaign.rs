@@ -18,11 +18,13 @@ use isrlab_sim::event::{
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::generate::{Sequence, kept_expectations};
-use super::length::{Extension, has_steady_load, shorten};
+use super::generate::Sequence;
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
 use crate::execution::panic::{Panic, catch_panic};
+use crate::execution::run::length::{Extension, shorten};
+use crate::faults::template::{has_steady_load, kept_expectations};
+use crate::search::replaced::as_written;
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Excuse, Fact, Finding,
     Finished, FinishedRun, Gap, Observation, Observed, Outcome, PartSizes, Parts, Plan,
@@ -796,17 +798,7 @@ fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
             let is_users = plan.scenario.file().parts().any(|own| own == *part);
             return is_users.then_some(check);
         }
-        CheckId::Expectation(index) => {
-            // The random scenario keeps only some of the user's expectations, so its indexes differ. Report the
-            // expectation's index and location in the user's file.
-            let written =
-                kept_expectations(&plan.scenario, plan.profile(drawn.number)).nth(*index)?;
-            Observation {
-                id: CheckId::Expectation(written.index()),
-                place: plan.scenario.location_of(written),
-                ..Observation::clone(&check)
-            }
-        }
+        CheckId::Expectation(_) => as_written(&check, &plan.scenario, plan.profile(drawn.number))?,
         _ => return Some(check),
     };
     Some(Check::new(observation, &drawn.policy))

@@ -9,13 +9,12 @@
 mod campaign;
 mod corpus;
 mod generate;
-mod length;
 mod search;
 
 pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster, with_default_fixes};
-pub use length::shorten;
 pub use search::{Fuzzer, Shrinking, heavy_load};
 
 pub use crate::execution::fuzz_results::{ClassicResult, Example, FuzzFindings};
+pub use crate::execution::run::length::shorten;

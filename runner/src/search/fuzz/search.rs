@@ -20,17 +20,11 @@ use crate::execution::folder::CommandKind;
 use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::{Part, SAVE_INTERVAL};
 use crate::execution::plan::RUNS_MAX;
+use crate::search::replaced::{untested_expectations, untested_invariants};
 use crate::{
-    CellResult, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Gap, Observation,
-    Observed, Parts, Plan, PlanResults, RunError, Stop, options,
+    CellResult, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Observation, Parts, Plan,
+    PlanResults, RunError, Stop, options,
 };
-
-/// The reason why no random run has a check of an expectation.
-const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
-                                 with `at`, `violates` or expected events";
-
-/// The reason why a check that needs the scenario's own faults is not tested.
-const REPLACED: &str = "it is about faults that the search has replaced";
 
 /// A search is slow if its producers send this often per second, together.
 const HEAVY_RATE: f64 = 1_000.0;
@@ -359,23 +353,6 @@ fn save_all(parts: &Parts<'_, Campaign>, open: &[Part<Campaign>]) -> Result<(), 
     open.iter().try_for_each(|part| parts.save(part))
 }
 
-/// Returns the checks of the expectations that no random run has, each with its reason.
-fn untested_expectations(results: &PlanResults) -> Vec<Observation> {
-    let scenario = &results.plan.scenario;
-    let has_own_faults = !scenario.is_built_in() && !scenario.file().faults.is_empty();
-    let (replaced, dropped): (Vec<_>, Vec<_>) = results
-        .unchecked()
-        .partition(|expectation| has_own_faults && expectation.needs_own_faults());
-
-    let mut untested = results.untested(dropped.into_iter(), |_| DROPPED_BY_SEARCH.to_owned());
-    untested.extend(
-        replaced.into_iter().map(|expectation| {
-            results.skipped(expectation, Gap::Inapplicable, REPLACED.to_owned())
-        }),
-    );
-    untested
-}
-
 /// Observes everything that the runs of a cell should have reached, and did not.
 fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Observation> {
     let tested = || {
@@ -392,16 +369,7 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Observation> {
         .iter()
         .map(|kind| Observation::not_tested(CheckId::FaultKind(*kind), "it never had an effect"))
         .collect();
-    for invariant in plan.scenario.invariants_under(plan.profile(cell)) {
-        if invariant.names_a_fault() {
-            let id = CheckId::Invariant(invariant.name);
-            gaps.push(Observation::new(
-                id,
-                Observed::NotTested(Gap::Inapplicable),
-                REPLACED,
-            ));
-        }
-    }
+    gaps.extend(untested_invariants(&plan.scenario, plan.profile(cell)));
 
     if lacks(Property::CommittedIsKept) {
         gaps.push(Observation::not_tested(

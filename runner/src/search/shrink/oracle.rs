@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::{FaultKind, Node};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_sim::summary::RunSummary;
@@ -118,6 +119,10 @@ impl<'a> Oracle<'a> {
         if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
             return false;
         }
+        // No cluster serves a client that reaches no broker, so that would fail for another reason.
+        if isolated_clients(candidate) > isolated_clients(&self.original) {
+            return false;
+        }
         let Some((checks, summary)) = self.run(candidate, seed) else {
             return false;
         };
@@ -202,6 +207,15 @@ fn observed_values(checks: &[Check]) -> Vec<String> {
         .iter()
         .filter(|check| check.kind == CheckKind::Expectation);
     verdicts.map(|verdict| verdict.evidence.clone()).collect()
+}
+
+/// Counts the network partitions that name only clients.
+fn isolated_clients(scenario: &Scenario) -> usize {
+    let faults = scenario.file().faults.iter();
+    let cuts = faults.filter(|fault| fault.kind == FaultKind::Partition);
+    let is_client = |node: &Node| matches!(node, Node::Client(_));
+    cuts.filter(|cut| cut.from.iter().chain(&cut.to).all(is_client))
+        .count()
 }
 
 fn longest_fault(scenario: &Scenario) -> Option<SimDuration> {

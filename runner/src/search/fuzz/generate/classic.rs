@@ -1,6 +1,6 @@
 //! Classic fault sequences, such as killing a leader. A random search can miss them, so they run first.
 //!
-//! `classic.toml` defines each sequence as *steps*. A step is a kind of fault and a *role*, such as "crash the leader".
+//! The table of faults defines each sequence as *steps*. A step is a kind and a *role*, such as "crash the leader".
 //! An *aim* is a producer, one of its partitions and a rack, and turns the roles into brokers. A sequence gets one
 //! scenario for each aim, but aims that lead to the same faults share a scenario.
 //!
@@ -8,24 +8,22 @@
 
 use std::cell::Cell;
 
-use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, ListedBroker, Node, NonZeroDuration};
+use isrlab_scenarios::file::{Fault, FaultKind, Node, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, PartitionIndex, RecordEvent};
 use isrlab_sim::spec::{self, ClusterSpec, Partitioner, ProducerSpec};
 use itertools::{Itertools, iproduct};
-use serde::Deserialize;
 
 use super::{FaultContext, Generator};
 use crate::execution::panic::catch_panic;
+use crate::faults::table::{CLASSICS, ClassicStep};
+use crate::faults::target::{MARGIN, Target, WRITE_TIME, fencing_time, removal_time, timed};
+use crate::faults::{Kind, Role, SECOND_LENGTH};
 use crate::simulate;
 
-/// The time in which records are written before the first step.
-const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 /// The first step keeps its usual time if the producer sends within this time after it.
 const SEND_DELAY_MAX: SimDuration = SimDuration::from_secs(1);
-/// A later step keeps this distance from the limits of its start.
-const MARGIN: SimDuration = SimDuration::from_secs(1);
 
 /// Why a search may not use a sequence, or not everywhere.
 #[derive(Debug, thiserror::Error)]
@@ -52,51 +50,6 @@ impl Obstacle {
     pub(crate) fn is_inconclusive(&self) -> bool {
         matches!(self, Obstacle::DefaultLengthMax)
     }
-}
-
-/// The content of `classic.toml`.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct List {
-    sequence: Vec<Definition>,
-}
-
-/// A sequence as `classic.toml` describes it, for any cluster.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Definition {
-    name: String,
-    steps: Vec<ClassicFault>,
-}
-
-/// One fault. It starts as late as possible within the previous one, which Kafka must have had time to notice.
-/// It is left out if no node has its role.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ClassicFault {
-    kind: FaultKind,
-    role: Role,
-    /// The length of the fault. `fuzz.length.max` is the default and the maximum.
-    /// A step with its own length also ends within the previous one, if there is room.
-    #[serde(rename = "for")]
-    length: Option<NonZeroDuration>,
-    /// The sequence needs a controller during this cut. If the cut would take the majority of the voters, it only
-    /// stalls the links between its brokers and the leader.
-    #[serde(default, rename = "keeps.controller")]
-    keeps_controller: bool,
-}
-
-/// The nodes that a step affects, by their roles at the start of the run.
-#[derive(Clone, Copy, PartialEq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-enum Role {
-    Leader,
-    LeaderAndProducer,
-    Followers,
-    LastFollower,
-    AllButLastFollower,
-    Replicas,
-    Rack,
 }
 
 /// The part of a cluster that gives the roles a meaning.
@@ -137,7 +90,6 @@ impl Generator {
             return Ok(Vec::new());
         }
 
-        let list: List = toml::from_str(include_str!("classic.toml")).expect("the list is valid");
         let spec = self.base.cluster_spec(&self.profile)?;
         // TOML has only signed integers.
         let seed = seed & i64::MAX as u64;
@@ -146,28 +98,28 @@ impl Generator {
         let aims = aims(&spec, &Sends::of(&spec, length, seed, keep_going));
         let context = self.fault_context(&spec, None);
 
-        list.sequence
+        CLASSICS
             .into_iter()
-            .map(|definition| self.sequence(definition, &aims, &context, seed))
+            .map(|(name, steps)| self.sequence(name, steps, &aims, &context, seed))
             .collect()
     }
 
     /// Builds the scenarios of one sequence for all `aims`.
     fn sequence(
         &self,
-        definition: Definition,
+        name: &str,
+        steps: &[ClassicStep],
         aims: &[Aim<'_>],
         context: &FaultContext<'_>,
         seed: u64,
     ) -> Result<Sequence, LoadError> {
-        let Definition { name, steps } = definition;
         let spec = context.spec;
         let mut scenarios: Vec<Scenario> = Vec::new();
         let mut aimed = Vec::new();
         let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
 
         for aim in aims {
-            let faults = match self.faults_of(&steps, aim, context) {
+            let faults = match self.faults_of(steps, aim, context) {
                 // No node has the roles of the steps.
                 Ok(faults) if faults.is_empty() && !steps.is_empty() => continue,
                 Ok(faults) => faults,
@@ -200,7 +152,7 @@ impl Generator {
             obstacle.get_or_insert(Obstacle::NoNodes);
         }
         Ok(Sequence {
-            name,
+            name: name.to_owned(),
             scenarios,
             aims: aimed,
             obstacle,
@@ -210,7 +162,7 @@ impl Generator {
     /// Returns the timed faults of the steps for one aim. The error names the limit of the search that forbids them.
     fn faults_of(
         &self,
-        steps: &[ClassicFault],
+        steps: &[ClassicStep],
         aim: &Aim<'_>,
         context: &FaultContext<'_>,
     ) -> Result<Vec<Fault>, Obstacle> {
@@ -223,39 +175,46 @@ impl Generator {
         let mut random_fault_count = 0;
 
         for step in steps {
-            let ids = aim.brokers(step.role, spec);
-            if ids.is_empty() {
+            let Some(target) = aim.target(step.role, spec) else {
                 continue;
-            }
-
-            let shortest = context.restart_after_min(&Fault {
-                kind: step.kind,
-                ..Fault::default()
-            });
-            let length = step.length.map_or(longest, |length| length.0.min(longest));
-            let length = length.max(shortest);
+            };
+            let length = if step.is_short {
+                SECOND_LENGTH.min(longest)
+            } else {
+                longest
+            };
+            let is_followed = faults.is_empty() && steps.len() > 1;
+            let mut added = if is_followed && takes_majority(step, &target, spec) {
+                aim.stalls(&target, length, spec)
+            } else {
+                vec![aim.fault(step, &target, length, &self.template, spec)]
+            };
 
             // A step starts as late as possible within the previous fault, but only after Kafka has noticed that one.
             if let Some(previous) = faults.last()
                 && let Some(previous_end) = previous.end()
             {
-                let latest = match step.length {
-                    Some(_) => previous_end - length - detection_time(step.kind, spec),
-                    None => previous_end,
+                let latest = match added[0].end() {
+                    Some(end) if step.is_short => {
+                        previous_end - (end - aim.start) - fencing_time(spec)
+                    }
+                    _ => previous_end,
                 };
                 let earliest = at + detection_time(previous.kind, spec) + MARGIN;
                 at = (window.min(latest) - MARGIN).max(earliest);
             }
+            for fault in &mut added {
+                fault.at = at.into();
+            }
 
             // A random fault stops only one broker, and a rolling restart is a series of shutdowns.
-            let added = aim.faults(step, &ids, at, length.into(), spec);
             let kind = added[0].kind;
             let basic_kind = match kind {
                 FaultKind::RollingRestart => FaultKind::Shutdown,
                 _ => kind,
             };
-            let cuts_network = kind.accepts("from");
-            random_fault_count += if cuts_network { 1 } else { ids.len() };
+            let is_one_fault = kind == FaultKind::Partition || step.role == Role::Rack;
+            random_fault_count += if is_one_fault { 1 } else { target.ids().len() };
 
             let allowed_kinds = self.kinds();
             if !allowed_kinds.contains(&kind) && !allowed_kinds.contains(&basic_kind) {
@@ -286,21 +245,19 @@ impl Generator {
 
 /// Returns how long Kafka can need to remove the brokers of a fault from the ISR.
 fn detection_time(kind: FaultKind, spec: &ClusterSpec) -> SimDuration {
-    let settings = &spec.replication;
     if kind == FaultKind::LinkStall {
-        // Heartbeats continue, so only the leader notices. It checks twice in each lag time.
-        return settings.replica_lag_time_max * 3 / 2;
-    }
-
-    let by_session = settings
-        .session_timeout(&spec.profile)
-        .min(settings.replica_lag_time_max * 2);
-    if spec.quorum.voters.is_empty() {
-        by_session
+        removal_time(spec)
     } else {
-        // The fault can take the active voter, and the first vote can be split.
-        by_session + settings.quorum_fetch_timeout + settings.quorum_election_timeout * 2
+        fencing_time(spec)
     }
+}
+
+/// Whether a step isolates the majority of the voters. No controller could then shrink the ISR before the next step.
+fn takes_majority(step: &ClassicStep, target: &Target, spec: &ClusterSpec) -> bool {
+    let is_spared =
+        |_, node: &spec::Node| !matches!(node, spec::Node::Broker(id) if target.ids().contains(id));
+    let quorum = &spec.quorum;
+    step.kind == Kind::Isolation && !quorum.voters.is_empty() && !quorum.has_majority(is_spared)
 }
 
 /// Returns when the faults usually begin that aim at a producer. Producers that start in the same second share their runs.
@@ -462,74 +419,39 @@ impl Aim<'_> {
             .collect()
     }
 
-    /// Returns the ids of the brokers that have a role. There may be none.
-    fn brokers(&self, role: Role, spec: &ClusterSpec) -> Vec<i32> {
+    /// Returns the nodes that have a role; `None` if there are none.
+    fn target(&self, role: Role, spec: &ClusterSpec) -> Option<Target> {
         match role {
-            Role::Leader | Role::LeaderAndProducer => vec![self.leader()],
-            Role::Followers => self.replicas[1..].to_vec(),
-            Role::LastFollower => self.replicas[1..]
-                .last()
-                .copied()
-                .into_iter()
-                .collect::<Vec<_>>(),
-            Role::AllButLastFollower => self.replicas[..self.replicas.len() - 1].to_vec(),
-            Role::Replicas => self.replicas.to_vec(),
-            Role::Rack => spec
-                .brokers
-                .iter()
-                .filter(|broker| broker.rack.is_some() && broker.rack.as_ref() == self.rack)
-                .map(|broker| broker.id)
-                .collect(),
+            Role::Rack => self.rack.map(|name| Target::rack(name, spec)),
+            _ => Target::among(self.replicas, role),
         }
     }
 
-    /// Returns the faults of a step that affects the brokers `ids`; at least one.
-    fn faults(
+    /// Returns the fault of a step, as if that were the first.
+    fn fault(
         &self,
-        step: &ClassicFault,
-        ids: &[i32],
-        at: SimDuration,
-        length: NonZeroDuration,
+        step: &ClassicStep,
+        target: &Target,
+        length: SimDuration,
+        file: &ScenarioFile,
         spec: &ClusterSpec,
-    ) -> Vec<Fault> {
-        let of_kind = |kind: FaultKind| Fault {
-            name: kind.name(),
-            kind,
-            at: at.into(),
-            length: kind.accepts("for").then_some(length),
-            restart_after: kind.accepts("restart.after").then_some(length),
-            ..Fault::default()
+    ) -> Fault {
+        let fault = target.fault(step.kind, self.start, length, file, spec);
+        let mut fault = fault.expect("the kind of a classic step can hit its role");
+        if step.has_producer {
+            fault.from.push(Node::Client(self.producer.name.clone()));
+        }
+        fault
+    }
+
+    /// Returns faults that stall only the links between the brokers of `target` and the leader.
+    fn stalls(&self, target: &Target, length: SimDuration, spec: &ClusterSpec) -> Vec<Fault> {
+        let stall = |&id| Fault {
+            name: format!("link-stall-{id}"),
+            client_broker: Some(id),
+            server_broker: Some(self.leader()),
+            ..timed(FaultKind::LinkStall, self.start, length, spec)
         };
-
-        let is_spared =
-            |_, node: &spec::Node| !ids.iter().any(|&id| *node == spec::Node::Broker(id));
-        let quorum = &spec.quorum;
-        let loses_needed_controller =
-            step.keeps_controller && !quorum.voters.is_empty() && !quorum.has_majority(is_spared);
-        if loses_needed_controller {
-            let stall = |&id| Fault {
-                name: format!("link-stall-{id}"),
-                client_broker: Some(id),
-                server_broker: Some(self.leader()),
-                ..of_kind(FaultKind::LinkStall)
-            };
-            return ids.iter().map(stall).collect();
-        }
-
-        let mut fault = of_kind(step.kind);
-        let ids = ids.iter().copied();
-        if step.kind.accepts("from") {
-            let producer = Node::Client(self.producer.name.clone());
-            let producer = (step.role == Role::LeaderAndProducer).then_some(producer);
-            fault.from = ids.map(Node::Broker).chain(producer).collect();
-        } else if step.role == Role::Rack {
-            // Only a fault that names the rack also stops its dedicated voters.
-            fault.rack = self.rack.cloned();
-        } else if let Ok(id) = ids.clone().exactly_one() {
-            fault.broker = Some(BrokerRef::Id(id));
-        } else {
-            fault.brokers = ids.map(ListedBroker::Id).collect();
-        }
-        vec![fault]
+        target.ids().iter().map(stall).collect()
     }
 }

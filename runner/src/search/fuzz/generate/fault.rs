@@ -12,6 +12,7 @@ use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX, Top
 use itertools::Itertools;
 
 use super::FuzzRandom;
+use crate::faults::target::restart_after_min;
 use crate::search::fuzz::Visit;
 
 /// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
@@ -287,21 +288,9 @@ impl FaultContext<'_> {
         Duration::from_millis(random.magnitude(shortest, self.length_max_ms))
     }
 
-    /// Returns the shortest `restart.after` with which the brokers of a fault return. With ZooKeeper, a killed broker
-    /// exits if it restarts within its old session. The run could then not test recovery.
-    pub(crate) fn restart_after_min(&self, fault: &Fault) -> SimDuration {
-        use FaultKind::{Crash, DiskLoss, PowerLoss};
-
-        if matches!(fault.kind, Crash | PowerLoss | DiskLoss) || fault.crash == Some(true) {
-            self.spec.replication.restart_after_min(&self.spec.profile)
-        } else {
-            SimDuration::ZERO
-        }
-    }
-
-    /// Raises `restart.after` to [`Self::restart_after_min`], even above `fuzz.length.max`.
+    /// Raises `restart.after` to [`restart_after_min`], even above `fuzz.length.max`.
     pub(crate) fn outlast_session(&self, fault: &mut Fault) {
-        let shortest = self.restart_after_min(fault);
+        let shortest = restart_after_min(fault, self.spec);
         if let Some(restart_after) = &mut fault.restart_after {
             restart_after.0 = restart_after.0.max(shortest);
         }

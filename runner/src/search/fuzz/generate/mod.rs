@@ -19,21 +19,18 @@ pub(crate) use classic::Sequence;
 use fault::{FaultContext, weight};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
-use isrlab_scenarios::file::{
-    Expect, Fault, FaultKind, Fuzz, Link, NonZeroDuration, Packets, ScenarioFile,
-};
-use isrlab_scenarios::{Expectation, LoadError, Scenario};
+use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, Link, Packets, ScenarioFile};
+use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::spec::ClusterSpec;
 use random::FuzzRandom;
 
 use super::corpus::Parent;
 use super::{Corpus, Visit};
+use crate::faults::template;
 
 /// The default of `fuzz.faults.max`, the most faults in one scenario.
 const FAULTS_MAX: usize = 16;
-/// The default of `fuzz.length.max`, the length of the longest fault.
-const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
 
 /// One in this many seeds draws a new scenario although it could mutate one. This trades depth for variety.
 const NEW_SCENARIO_ONE_IN: u64 = 5;
@@ -45,9 +42,6 @@ const NOISE_LENGTH: SimDuration = SimDuration::from_secs(25);
 
 /// One in this many random clusters gets a mirror. The same holds for a share group, and for timestamp limits.
 const EXTRAS_ONE_IN: u64 = 16;
-
-/// Time before the quiet phase, in which a broker can shut down and register again. Its start comes on top.
-const RESTART_TIME: SimDuration = SimDuration::from_secs(7);
 
 /// Returns the scenario that `isrlab fuzz` uses without a file.
 pub fn random_cluster() -> Scenario {
@@ -78,16 +72,6 @@ pub fn with_default_fixes(scenario: &Scenario) -> Result<Option<Scenario>, LoadE
         .map(Some)
 }
 
-/// Returns the expectations of `base` that its random scenarios have, in their order there.
-pub(super) fn kept_expectations<'a>(
-    base: &'a Scenario,
-    profile: &Profile,
-) -> impl Iterator<Item = &'a Expectation> {
-    base.expectations().iter().filter(move |expectation| {
-        !base.is_built_in() && expectation.is_under(profile) && !expectation.needs_own_faults()
-    })
-}
-
 /// Draws scenarios within the limits of a scenario's `[fuzz]` table.
 #[derive(Clone, Debug)]
 pub struct Generator {
@@ -101,34 +85,12 @@ pub struct Generator {
 
 impl Generator {
     /// The scenarios keep the expectations and invariants of `base` that do not depend on its own faults.
-    /// Other faults change a built-in scenario, so it keeps no expectation.
     pub fn new(base: &Scenario, profile: &Profile) -> Self {
-        let mut template = base.file_under(profile);
-        let tables = kept_expectations(base, profile).map(|kept| Expect {
-            under: Vec::new(),
-            ..template.expectations[kept.index()].clone()
-        });
-        template.expectations = tables.collect();
-
-        let limits = template.fuzz.take().unwrap_or_default();
-        template.faults.clear();
-        // The search applies `allow` itself. Without that key, an example still fails when it is replayed.
-        template.allow.clear();
-        template.summary = None;
-        template.about = None;
-        template.sweep = None;
-        template.compare_only(profile);
+        let (mut template, limits) = template::without_faults(base, profile);
         if limits.random_cluster == Some(true) {
             // An override leaves empty tables for the default links. Those are not values of the user.
             template.links.retain(|_, link| *link != Link::default());
         }
-
-        let invariants = base.invariants_under(profile);
-        template.retain_invariants(|name| {
-            invariants
-                .iter()
-                .any(|invariant| invariant.name == name && !invariant.names_a_fault())
-        });
 
         Generator {
             base: base.clone(),
@@ -289,7 +251,7 @@ impl Generator {
     }
 
     fn length_max(&self) -> SimDuration {
-        self.limits.length_max.map_or(LENGTH_MAX, Into::into)
+        template::length_max(&self.limits)
     }
 
     /// Returns the cluster of `file`, which has no faults yet. All mutations of a `parent` share its cluster.
@@ -465,38 +427,9 @@ impl Generator {
         packets: Option<Packets>,
         spec: &ClusterSpec,
     ) -> SimDuration {
-        let or_zero = |value: Option<NonZeroDuration>| value.map_or(SimDuration::ZERO, Into::into);
-        let starts = spec
-            .brokers
-            .iter()
-            .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
-        let restart = RESTART_TIME + starts.max().unwrap_or_default();
-
-        // Estimate the end of each fault from its latest start. A rolling restart takes one turn for each broker.
-        let ends = faults.iter().map(|fault| {
-            let start = fault.at.0.max(or_zero(fault.until)) + fault.delay.unwrap_or_default().0;
-            let length = or_zero(fault.length.or(fault.restart_after));
-            let earlier_turns = match fault.kind {
-                FaultKind::RollingRestart => fault.brokers.len().saturating_sub(1) as u64,
-                _ => 0,
-            };
-            start + (length + restart * 2) * earlier_turns + length + or_zero(fault.extra) * 2
-        });
-
         // A run of the user's cluster is never shorter than the user's scenario.
-        let written_duration = (!self.has_random_cluster()).then_some(self.template.duration.0);
-        let end = ends.chain(written_duration).max().unwrap_or_default();
-
-        // After a cut that drops packets, the nodes also need time to connect again.
-        let mut quiet_time = spec.quiet_time();
-        if packets != Some(Packets::Held)
-            && faults
-                .iter()
-                .any(|fault| fault.kind == FaultKind::Partition)
-        {
-            quiet_time = quiet_time.max(spec.reconnect_time() * 2);
-        }
-        SimDuration::from_secs((end + restart + quiet_time).as_secs())
+        let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
+        template::duration(faults, packets, written.unwrap_or_default(), spec)
     }
 }
 

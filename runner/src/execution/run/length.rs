@@ -1,18 +1,19 @@
 //! Chooses the length of a run: it can end after the recovery, and gets more time if it ended before.
 //!
-//! The time that a cluster needs to recover from random faults is not known in advance. [`shorten`] saves the rest of
+//! The time that a cluster needs to recover from the faults of a search is not known in advance. [`shorten`] saves the rest of
 //! a run that has recovered. An [`Extension`] repeats a run that was still recovering, with twice the duration.
+
+use std::borrow::Cow;
 
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{self, Bytes, Partitioner, Producer, Rate, Settings};
-use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Recovery;
-use isrlab_sim::spec::{Arrivals, ClusterSpec};
 use isrlab_sim::summary::MetricId::{CatchUpBytesLast, MirrorBacklogLast, ShareBacklogLast};
 use isrlab_sim::summary::ReadAt;
 use itertools::Itertools;
 
-use crate::{Cell, FinishedRun};
+use crate::{Cell, FinishedRun, RunError};
 
 /// One in this many seeds runs for its whole duration, to reach late timers such as leader balancing.
 const WHOLE_ONE_IN: u64 = 32;
@@ -34,29 +35,35 @@ pub fn shorten(cell: &mut Cell, index: u64) {
     cell.spec.ends_after_recovery = !runs_whole;
 }
 
-/// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.
-pub(super) fn has_steady_load(spec: &ClusterSpec) -> bool {
-    // A producer whose first record is due within one interval counts as running from the start.
-    spec.producers
-        .iter()
-        .all(|producer| match producer.arrivals {
-            Arrivals::Constant {
-                first: start,
-                interval: gap,
-                until: None,
-            }
-            | Arrivals::Poisson {
-                start,
-                mean: gap,
-                until: None,
-            } => start <= SimTime::ZERO + gap,
-            _ => false,
-        })
+/// Repeats the `first` run of a cell with longer loads, until an [`Extension`] ends. It adds no producer.
+/// Returns the last run; `None` after an interrupt.
+pub(super) fn until_recovery(
+    cell: &Cell,
+    first: Option<FinishedRun>,
+    mut run: impl FnMut(&Cell) -> Result<Option<FinishedRun>, RunError>,
+) -> Result<Option<FinishedRun>, RunError> {
+    let mut extension = Extension {
+        has_final_writes: true,
+        ..Extension::default()
+    };
+    let mut cell = Cow::Borrowed(cell);
+    let mut latest = first;
+    let mut shorter = None;
+
+    while let Some(finished) = &latest
+        && let Some(longer) = extension.next(&cell, finished, shorter.as_ref())
+    {
+        let longer_cell = cell.to_mut();
+        longer_cell.spec.duration = longer.duration();
+        longer_cell.scenario = longer;
+        shorter = std::mem::replace(&mut latest, run(&cell)?);
+    }
+    Ok(latest)
 }
 
 /// Repeats one scenario with twice the duration, until its recovery is decided or more time does not help.
 #[derive(Default)]
-pub(super) struct Extension {
+pub(crate) struct Extension {
     doublings: u32,
     /// Whether the scenario already has the producers of [`final_writers`].
     has_final_writes: bool,
@@ -66,7 +73,7 @@ impl Extension {
     /// Returns the scenario to try after `run`, which is that of `cell`; `None` if `run` is the result.
     ///
     /// `shorter` is the attempt before `run`.
-    pub(super) fn next(
+    pub(crate) fn next(
         &mut self,
         cell: &Cell,
         run: &FinishedRun,

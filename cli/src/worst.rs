@@ -1,0 +1,186 @@
+//! `isrlab worst`: tries each fault of a table on the user's cluster, ranks them, and saves the worst as scenarios.
+
+use clap::Args;
+use isrlab_reports::run_log::{Details, RunDetails, RunLog};
+use isrlab_reports::table::{Identity, WorstTable};
+use isrlab_reports::{document, ranking};
+use isrlab_runner::folder::Folder;
+use isrlab_runner::fuzz::heavy_load;
+use isrlab_runner::{
+    Budget, Control, ExitCode, Plan, PlanResults, RankedRun, Reason, RunError, Sampling, Status,
+    worst,
+};
+use isrlab_scenarios::ByDefault;
+use isrlab_scenarios::file::ScenarioFile;
+use isrlab_sim::engine::SimDuration;
+
+use crate::execute::{Remote, Rerun, RunArgs, parts_path};
+use crate::output::Error;
+use crate::progress::with_progress;
+use crate::scenario::print_notes_for;
+use crate::{examples, interrupt};
+
+#[derive(Debug, Args)]
+#[command(
+    mut_arg("scenario", |arg| arg.help("A scenario file with your cluster and its load, or a built-in scenario. Its faults are replaced")),
+    mut_arg("duration", |arg| arg.help("The least virtual time of a load that changes over time. Any other load ends when the cluster has recovered [default: the scenario's]")),
+    mut_arg("strict", |arg| arg.help("Make the command a test even if nothing is expected. A test exits with 1 if one lost disk destroys acknowledged records, and with 3 if a topic, a setting or an expectation was not tested")),
+)]
+pub(crate) struct WorstArgs {
+    /// The most faults in one run: 1, or 2 to try pairs too. --set fuzz.kinds=crash,pause selects the kinds, and
+    /// --set fuzz.length.max=30s their length
+    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u8).range(1..=2))]
+    faults: u8,
+    /// Show the worst fault for several values of a setting, such as replica.lag.time.max.ms=5s,10s,30s. Repeat the
+    /// option to run all combinations
+    #[arg(long, value_name = "KEY=VALUES")]
+    vary: Vec<String>,
+    /// Number of seeds for each single fault, and for the worst pairs [default: 3]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    seeds: Option<u64>,
+    #[command(flatten)]
+    run: RunArgs,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// Plans the search, and runs it.
+pub(crate) fn worst(args: &WorstArgs) -> Result<ExitCode, Error> {
+    let scenario = args.run.input.load(ByDefault::Compared)?;
+    let plan = args
+        .run
+        .plan(scenario, 1)
+        .into_worst(args.faults, &args.vary, args.seeds)?;
+    run(&args.run, &plan, &args.remote)
+}
+
+/// Does the runs, on this machine or on Dask, and reports their ranking.
+pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<ExitCode, Error> {
+    print_notes_for(&plan.scenario, &plan.axes, &options.output);
+    worst::check(plan, interrupt::control())?;
+    if let Some(advice) = heavy_load(plan) {
+        options.output.note(&format!("note: {advice}"));
+    }
+
+    let mut folder =
+        options.claim_folder(plan, plan.worst_command(), "-worst", Rerun::SameResults)?;
+    let identity = Identity::by_cell(plan);
+    let mut results = with_progress(!options.output.quiet, |control| {
+        let (path, _temporary) = parts_path(folder.as_ref())?;
+        let mut rounds = options.open_rounds(plan, &path, remote, control);
+        worst::run(plan, &mut rounds)?;
+
+        let table = folder
+            .as_mut()
+            .map(|folder| WorstTable::create(folder, identity));
+        let mut table = table.transpose()?;
+        let records = rounds.records().map(|record| {
+            let record = worst::judged(plan, record?);
+            table.as_mut().map_or(Ok(()), |table| table.add(&record))?;
+            Ok(record)
+        });
+        let mut results = PlanResults::of_worst(&rounds.plan(), records)?;
+        table.map_or(Ok(()), WorstTable::commit)?;
+
+        if let Some(ranking) = &mut results.ranking {
+            ranking.select_rows(plan, &mut |run| find_reason(plan, run, control))?;
+        }
+        results.explain(&mut Budget::new(plan.threads, control))?;
+        Ok::<_, RunError>(results)
+    })?;
+
+    if let Some(folder) = &mut folder {
+        save_scenarios(&mut results, folder)?;
+    }
+    options.report(
+        folder,
+        identity,
+        results,
+        &Details::default(),
+        document::worst,
+    )
+}
+
+/// Repeats a run for its events, and returns the reason for its longest outage; it is empty after an interrupt.
+fn find_reason(plan: &Plan, run: &RankedRun, control: Control<'_>) -> Result<Reason, RunError> {
+    if control.is_stopped() {
+        return Ok(Reason::default());
+    }
+    let mut cell = plan.prepare(run.cell)?;
+    cell.end_load_at(run.duration_ns);
+
+    let mut log = RunLog::new(cell.layout.clone());
+    let keep_going = &mut |_| !control.is_stopped();
+    let repeated = isrlab_runner::run(&cell, run.seed, Sampling::ForChecks, &mut log, keep_going)?;
+    let details = repeated.map(|repeated| RunDetails::new(&cell, repeated, log));
+    Ok(details
+        .and_then(|details| details.main_reason())
+        .unwrap_or_default())
+}
+
+/// Saves each run that the table shows or that a violated check quotes, and gives those checks their commands.
+fn save_scenarios(results: &mut PlanResults, folder: &mut Folder) -> Result<(), RunError> {
+    let plan = &results.plan;
+    let Some(ranking) = &mut results.ranking else {
+        return Ok(());
+    };
+    let shown = ranking.rows.iter().flat_map(|row| row.runs());
+    let mut runs: Vec<_> = shown.map(|shown| shown.run.clone()).collect();
+    let violated = results
+        .checks
+        .iter()
+        .filter(|total| total.check.status == Status::Violated);
+    runs.extend(violated.filter_map(|total| ranking.run_of(total)).cloned());
+
+    for run in runs {
+        if ranking.files.contains_key(&(run.cell, run.seed)) {
+            continue;
+        }
+        let mut stem = plan.case(run.cell).name();
+        if plan.profiles.len() > 1 {
+            let profile = plan.profile(run.cell).name();
+            stem += &format!(
+                ".{}",
+                profile.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-")
+            );
+        }
+        let numbered = (2..).map(|number| format!("{stem}-{number}.toml"));
+        let mut names = std::iter::once(format!("{stem}.toml")).chain(numbered);
+        let name = names.find(|name| !ranking.files.values().any(|taken| taken == name));
+        let name = name.expect("some number is free");
+
+        folder.write(&name, scenario_text(plan, &run)?.as_bytes())?;
+        ranking.files.insert((run.cell, run.seed), name);
+    }
+
+    for total in results
+        .checks
+        .iter_mut()
+        .filter(|total| !total.command.is_empty())
+    {
+        if let Some(name) = total
+            .cell
+            .zip(total.seed)
+            .and_then(|run| ranking.files.get(&run))
+        {
+            total.command = document::replay_command(plan, total, name.as_ref());
+        }
+    }
+    examples::copy_inputs(plan, folder)
+}
+
+/// Returns a scenario that has exactly this run.
+fn scenario_text(plan: &Plan, run: &RankedRun) -> Result<String, RunError> {
+    let file = plan.prepare(run.cell)?.scenario.file().clone();
+    let saved = ScenarioFile {
+        title: format!(
+            "{}: {}",
+            file.title.trim_end_matches('.'),
+            ranking::clause(plan, run.cell)
+        ),
+        seed: Some(run.seed),
+        duration: SimDuration::from_nanos(run.duration_ns).into(),
+        ..file
+    };
+    Ok(saved.to_toml()?)
+}

@@ -1,0 +1,183 @@
+//! `isrlab worst` as a command, and the table of faults that it shares with `fuzz`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::common::*;
+
+const CLUSTER: &str = r#"title = "Orders"
+duration = "20s"
+brokers = 3
+compare = "kafka-4.4"
+settings = { min.insync.replicas = 2 }
+fuzz = { length.max = "20s" }
+
+[[topic]]
+name = "orders"
+replication.factor = 3
+
+[[producer]]
+name = "app"
+topic = "orders"
+rate = "2/s"
+"#;
+
+/// The start of a command with one seed for each fault.
+const WORST: &str = "isrlab worst c.toml --seeds 1 --out w --force";
+
+type Row = BTreeMap<String, String>;
+
+fn lab_with(tables: &str) -> Lab {
+    let lab = Lab::new();
+    lab.write("c.toml", format!("{CLUSTER}{tables}"));
+    lab
+}
+
+fn outage_s(row: &Row) -> f64 {
+    row["unavailable_ms_max"].parse::<f64>().unwrap() / 1_000.0
+}
+
+fn row_of<'a>(rows: &'a [Row], fault: &str) -> &'a Row {
+    let row = rows.iter().find(|row| row["fault"] == fault);
+    row.unwrap_or_else(|| panic!("{fault} was not tried"))
+}
+
+#[test]
+fn faults_that_leave_the_leader_in_office_block_writes_until_they_end() {
+    let lab = lab_with("");
+    lab.run_line(WORST)
+        .code(0)
+        .out_has("To watch the worst: isrlab play");
+    let rows = lab.rows("w/worst.csv");
+    for fault in ["leader-cut-from-brokers", "leader-cut-from-clients"] {
+        assert!(outage_s(row_of(&rows, fault)) > 19.0, "{fault}");
+    }
+    assert!(outage_s(row_of(&rows, "leader-crash")) < 15.0);
+    assert!(lab.read("w/ranking.svg").contains("<svg"));
+}
+
+#[test]
+fn a_saved_scenario_repeats_its_run() {
+    let lab = lab_with("");
+    lab.run_line(&format!("{WORST} --set fuzz.kinds=crash,pause"))
+        .code(0);
+    let rows = lab.rows("w/worst.csv");
+    let names = lab.names("w");
+    let saved: Vec<_> = names
+        .iter()
+        .filter_map(|name| name.strip_suffix(".toml"))
+        .collect();
+    assert!(saved.len() > 1, "{names:?}");
+
+    for fault in saved {
+        lab.run_line(&format!("isrlab replay w/{fault}.toml --out r --force"))
+            .code(0);
+        let repeated = &lab.rows("r/summary.csv")[0];
+        for metric in ["unavailable_ms_max", "records_acked", "isr_shrinks"] {
+            assert_eq!(repeated[metric], row_of(&rows, fault)[metric], "{fault}");
+        }
+    }
+}
+
+#[test]
+fn the_folder_is_repeated_without_its_inputs() {
+    let lab = lab_with("");
+    let options = "--faults 2 --set fuzz.kinds=pause --vary min.insync.replicas=1,2";
+    lab.run_line(&format!("{WORST} {options}")).code(0);
+    std::fs::remove_file(lab.path("c.toml")).unwrap();
+
+    lab.run_line("isrlab replay w --out again").code(0);
+    assert_eq!(lab.read("again/worst.csv"), lab.read("w/worst.csv"));
+}
+
+#[test]
+fn pairs_show_which_known_loss_each_version_has() {
+    let lab = lab_with("");
+    let pairs = "--faults 2 --set fuzz.kinds=shutdown,disk-loss --set topic.orders.partitions=3";
+    lab.run_line(&format!(
+        "isrlab worst c.toml {pairs} --profile kafka-3.9 --profile kafka-4.1 --out w"
+    ))
+    .code(1)
+    .out_has("KIP-966")
+    .out_has("new-disk-clears-elr");
+    assert!(lab.read("w/pairs.svg").contains("<svg"));
+
+    let mut seeds = BTreeMap::new();
+    for row in lab.rows("w/worst.csv") {
+        if row["fault"].contains('+') {
+            *seeds.entry(row["cell"].clone()).or_insert(0) += 1;
+        }
+    }
+    assert_eq!(seeds.into_values().collect::<BTreeSet<_>>(), [1, 3].into());
+}
+
+#[test]
+fn more_equal_brokers_add_no_case() {
+    let lab = lab_with("");
+    let cases = |brokers: u32| {
+        let size = format!("--set brokers={brokers} --set topic.orders.partitions={brokers}");
+        lab.run_line(&format!("{WORST} --set fuzz.kinds=crash {size}"))
+            .code(0);
+        lab.rows("w/worst.csv").len()
+    };
+    assert_eq!(cases(30), cases(3));
+}
+
+#[test]
+fn the_one_topic_with_two_replicas_is_found() {
+    let lab = lab_with(
+        "[[topic]]\nname = 'audit'\nreplicas = [2, 3]\n\
+         [[producer]]\nname = 'auditor'\ntopic = 'audit'\nrate = '2/s'\n",
+    );
+    lab.run_line(&format!("{WORST} --set fuzz.kinds=crash"))
+        .code(0);
+    let rows = lab.rows("w/worst.csv");
+    let blocks = |row: &Row| row["targets"] == "broker 3" && outage_s(row) > 19.0;
+    assert!(rows.iter().any(blocks), "{rows:?}");
+}
+
+#[test]
+fn a_limit_fails_only_for_the_kinds_that_break_it() {
+    let lab = lab_with("[[expect]]\nthat = 'writes resume'\nholds = 'unavailable_ms_max < 15s'\n");
+    let gate = format!("{WORST} --set min.insync.replicas=1 --junit j.xml");
+    lab.run_line(&format!("{gate} --set fuzz.kinds=partition"))
+        .code(1)
+        .out_has("fuzz.kinds");
+    assert!(lab.read("j.xml").contains("<failure"));
+
+    lab.run_line(&format!("{gate} --set fuzz.kinds=crash"))
+        .code(0);
+    assert!(!lab.read("j.xml").contains("<failure"));
+}
+
+#[test]
+fn the_best_value_of_a_setting_comes_first() {
+    let lab = lab_with("");
+    let crashes = "--set fuzz.kinds=crash --set min.insync.replicas=1";
+    let got = lab.run_line(&format!(
+        "{WORST} {crashes} --vary broker.session.timeout.ms=12s,4s"
+    ));
+    let row = |value: &str| {
+        let mut lines = got.out.lines();
+        let row = lines.position(|line| line.trim_start().replace(' ', "").starts_with(value));
+        row.unwrap_or_else(|| panic!("{}", got.shown()))
+    };
+    assert!(row("4s") < row("12s"), "{}", got.shown());
+}
+
+#[test]
+fn a_cluster_without_a_producer_is_refused() {
+    let lab = Lab::new();
+    lab.write("c.toml", CLUSTER.split("[[producer]]").next().unwrap());
+    lab.run_line(WORST).code(2).err_has("producer");
+}
+
+#[test]
+fn the_fuzzer_loses_a_rack_as_one_fault() {
+    let lab = Lab::new();
+    lab.write("c.toml", format!("racks = ['a', 'b', 'c']\n{CLUSTER}"));
+    let search = "isrlab fuzz c.toml --set brokers=6 --set fuzz.faults.max=1 --seeds 1 --no-files";
+    let got = lab.run_line(&format!("{search} --no-shrink --verbose"));
+    let mut lines = got.out.lines();
+    let rack = lines.find(|line| line.contains("lose a rack"));
+    assert!(rack.unwrap().contains("survived"), "{}", got.shown());
+}

@@ -1,0 +1,97 @@
+//! The words for the rows of `isrlab worst`, which its table and its figures share.
+
+use isrlab_runner::{Explained, Plan, RankedRun, RankingRow};
+use itertools::Itertools;
+
+use crate::human::{self, count, counted};
+
+/// A row names at most this many of its single faults, and counts the others.
+const NAMED_MAX: usize = 3;
+
+/// Says what happens in the case of one cell, such as `a leader pauses`.
+pub fn clause(plan: &Plan, cell: usize) -> String {
+    let (subject, predicate) = plan.case(cell).clause();
+    format!("{subject} {predicate}")
+}
+
+/// Names the faults of a row, such as `a leader pauses, is isolated or loses power (and 2 more)`.
+pub(crate) fn label(plan: &Plan, row: &RankingRow) -> String {
+    // The worst fault comes first, because the row has its numbers.
+    let clauses = row
+        .cells
+        .iter()
+        .map(|&cell| plan.case(cell).clause())
+        .unique()
+        .collect_vec();
+    let (subject, _) = &clauses[0];
+    let is_pair = plan.case(row.worst.run.cell).pair.is_some();
+    let same_subject = clauses.iter().filter(|(other, _)| other == subject);
+    let named = same_subject.take(if is_pair { 1 } else { NAMED_MAX });
+    let predicates = named.map(|(_, predicate)| predicate).collect_vec();
+
+    let more = match clauses.len() - predicates.len() {
+        0 => String::new(),
+        more => format!(" (and {} more)", count(more)),
+    };
+    match &predicates[..] {
+        [rest @ .., last] if !rest.is_empty() => {
+            format!("{subject} {} or {last}{more}", rest.iter().join(", "))
+        }
+        _ => format!("{subject} {}{more}", predicates[0]),
+    }
+}
+
+/// Names the profile and the values of a cell, as far as the plan has several.
+pub(crate) fn combination(plan: &Plan, cell: usize) -> String {
+    let profile = (plan.profiles.len() > 1).then(|| plan.profile(cell).name().to_owned());
+    profile.into_iter().chain(plan.settings(cell)).join(", ")
+}
+
+/// Formats a time of a run. `is_open` says that the wait never ended.
+pub(crate) fn time(ms: f64, is_open: bool) -> String {
+    let bound = if is_open { "≥ " } else { "" };
+    format!("{bound}{}", human::measured(ms))
+}
+
+/// Sums up the harm of a run, such as `42.55 s, 10 lost`.
+pub(crate) fn harm(run: &RankedRun) -> String {
+    let records = [(run.damage.failed, "failed"), (run.damage.lost, "lost")];
+    let records = records.iter().filter(|(records, _)| *records > 0.0);
+    let records = records.map(|(records, what)| format!("{} {what}", count(*records)));
+    let outage = time(run.damage.outage_ms, run.is_open);
+    [outage].into_iter().chain(records).join(", ")
+}
+
+/// Gives the bug, the setting or the reason behind the harm of a run; it may be empty.
+/// In a cluster with several topics, it begins with the partition.
+pub(crate) fn why(plan: &Plan, Explained { run, reason }: &Explained) -> String {
+    let (partition, text) = match &run.violation {
+        None => (&reason.partition, reason.text.clone()),
+        Some(violation) => {
+            let cause = violation.cause.name();
+            let text = match &violation.allowed_by {
+                Some(setting) if setting != cause => format!("{cause} with {setting}"),
+                _ if cause == "unknown" => "a violation with an unknown cause".to_owned(),
+                _ => cause.to_owned(),
+            };
+            (&violation.partition, text)
+        }
+    };
+
+    if plan.scenario.file().topics.len() > 1 {
+        human::joined(partition, ": ", &text)
+    } else {
+        text
+    }
+}
+
+/// Says how many seeds ran, such as `3 seeds each`.
+pub(crate) fn seeds(plan: &Plan) -> String {
+    let seeds = counted(plan.seeds.count, "seed");
+    let has_pairs = plan.faults.iter().any(|faults| faults.faults_max > 1);
+    if has_pairs && plan.seeds.count > 1 {
+        format!("{seeds} for each single fault and for the worst pairs")
+    } else {
+        format!("{seeds} each")
+    }
+}

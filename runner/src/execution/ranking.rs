@@ -1,0 +1,233 @@
+//! The part of [`PlanResults`](crate::PlanResults) that only `isrlab worst` has: its runs in the order of their harm.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+use isrlab_protocol::properties::Property;
+use isrlab_sim::event::Cause;
+use isrlab_sim::summary::MetricId;
+
+use crate::{
+    AllowedLosses, Check, CheckId, CheckKind, CheckTotal, Excuse, Outcome, Plan, RunRecord,
+};
+
+/// Two amounts of harm count as the same if the larger is at most this many times the smaller.
+const LIKE_FACTOR: f64 = 1.1;
+
+/// The runs of `isrlab worst`.
+#[derive(Clone, Debug, Default)]
+pub struct Ranking {
+    /// The runs of each combination, the worst first.
+    pub runs: BTreeMap<usize, Vec<RankedRun>>,
+    /// The name of each saved scenario, by the cell and the seed of its run.
+    pub files: BTreeMap<(usize, u64), String>,
+    /// The rows of the table, the worst first. With varied keys, each is a combination, and the best comes first.
+    pub rows: Vec<RankingRow>,
+}
+
+impl Ranking {
+    /// Returns the run that a total quotes, if it has one.
+    pub fn run_of(&self, total: &CheckTotal) -> Option<&RankedRun> {
+        let mut runs = self.runs.values().flatten();
+        runs.find(|run| (Some(run.cell), Some(run.seed)) == (total.cell, total.seed))
+    }
+
+    /// Returns the first of the `runs`, apart from losses that no settings could have prevented.
+    pub fn worst_avoidable<'a>(plan: &Plan, runs: &'a [RankedRun]) -> Option<&'a RankedRun> {
+        runs.iter().find(|run| {
+            !run.is_unpromised()
+                || plan.case(run.cell).allowed_losses() != AllowedLosses::FailNothing
+        })
+    }
+}
+
+/// Faults that do the same harm for the same reason.
+#[derive(Clone, Debug)]
+pub struct RankingRow {
+    /// The worst run of these faults.
+    pub worst: Explained,
+    /// The cells of these faults, which all have the combination of `worst`.
+    pub cells: Vec<usize>,
+    /// Their worst run under each profile that has them. It is empty with varied keys.
+    pub(crate) under_profiles: Vec<Explained>,
+}
+
+impl RankingRow {
+    /// Returns the runs that the row shows: one for each profile, or with varied keys only the worst.
+    pub fn runs(&self) -> &[Explained] {
+        match &self.under_profiles[..] {
+            [] => std::slice::from_ref(&self.worst),
+            runs => runs,
+        }
+    }
+}
+
+/// A run that the table shows.
+#[derive(Clone, Debug)]
+pub struct Explained {
+    /// Its results.
+    pub run: RankedRun,
+    /// Empty if the run has a violation, or no outage.
+    pub reason: Reason,
+}
+
+/// Where and why the longest outage of a run happened.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reason {
+    /// The name of the partition, such as `orders-0`.
+    pub partition: String,
+    /// Its number of replicas, and its `min.insync.replicas`. With other values, the same words mean other trouble.
+    pub replication: (usize, u32),
+    /// Clauses that name no broker, so that equal faults of other brokers have the same text.
+    pub text: String,
+}
+
+/// What a run did to the clients. The fields rank it, from first to last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
+pub struct Damage {
+    /// `records_lost`.
+    pub lost: f64,
+    /// `records_failed`.
+    pub failed: f64,
+    /// `unavailable_ms_max`.
+    pub outage_ms: f64,
+    /// `consumer_gap_ms_max`.
+    pub stall_ms: f64,
+}
+
+impl Damage {
+    /// Returns the larger value of each field.
+    #[must_use]
+    pub fn max(self, other: Damage) -> Damage {
+        Damage {
+            lost: self.lost.max(other.lost),
+            failed: self.failed.max(other.failed),
+            outage_ms: self.outage_ms.max(other.outage_ms),
+            stall_ms: self.stall_ms.max(other.stall_ms),
+        }
+    }
+
+    /// Whether it has clearly more lost records, more failed ones, or a longer outage.
+    pub fn exceeds(self, other: Damage) -> bool {
+        self.lost > other.lost * LIKE_FACTOR
+            || self.failed > other.failed * LIKE_FACTOR
+            || self.outage_ms > other.outage_ms * LIKE_FACTOR
+    }
+
+    /// Whether neither [exceeds](Self::exceeds) the other.
+    pub fn is_like(self, other: Damage) -> bool {
+        !self.exceeds(other) && !other.exceeds(self)
+    }
+}
+
+/// The violation that explains the damage of a run.
+#[derive(Clone, Debug)]
+pub struct MainViolation {
+    /// The bug, setting or fault behind it.
+    pub cause: Cause,
+    /// The setting that allows it, such as `acks=1`.
+    pub allowed_by: Option<String>,
+    /// The name of the first partition that has it.
+    pub partition: String,
+    /// Whether it is a loss that Kafka does not promise to prevent, and that fails nothing.
+    pub is_unpromised: bool,
+}
+
+/// The results of one run that the ranking needs.
+#[derive(Clone, Debug)]
+pub struct RankedRun {
+    /// The number of the cell in its plan.
+    pub cell: usize,
+    /// The seed of the simulation.
+    pub seed: u64,
+    /// The length of its load.
+    pub duration_ns: u64,
+    /// What it did to the clients.
+    pub damage: Damage,
+    /// Whether the longest outage never ended, so that the times are lower bounds.
+    pub is_open: bool,
+    /// `None` unless records were lost, or a partition did not recover.
+    pub violation: Option<MainViolation>,
+    /// The checks that it failed.
+    pub failed: Vec<CheckId>,
+    /// The names of the things that it depends on, and that are not simulated.
+    pub not_simulated: Vec<String>,
+    /// Whether a follower left an ISR.
+    pub has_shrunk: bool,
+    /// False for a pair that did no more than one of its faults does alone.
+    pub adds_harm: bool,
+}
+
+impl RankedRun {
+    pub(crate) fn of(record: &RunRecord) -> Self {
+        let value = |metric| record.value(metric).unwrap_or(0.0);
+        let checks = record.checks.iter();
+        let failed = checks
+            .clone()
+            .filter(|check| check.outcome == Outcome::Failed);
+        let missing = checks.filter(|check| check.kind == CheckKind::NotSimulated);
+        RankedRun {
+            cell: record.cell,
+            seed: record.seed,
+            duration_ns: record.duration_ns,
+            damage: Damage {
+                lost: value(MetricId::RecordsLost),
+                failed: value(MetricId::RecordsFailed),
+                outage_ms: value(MetricId::UnavailableMsMax),
+                stall_ms: value(MetricId::ConsumerGapMsMax),
+            },
+            is_open: record.lower_bounds.contains(&MetricId::UnavailableMsMax),
+            violation: main_violation(&record.checks),
+            failed: failed.map(|check| check.id.clone()).collect(),
+            not_simulated: missing.map(|check| check.name.clone()).collect(),
+            has_shrunk: value(MetricId::IsrShrinks) > 0.0,
+            adds_harm: true,
+        }
+    }
+
+    /// Orders the worse run first.
+    pub fn by_rank(&self, other: &RankedRun) -> Ordering {
+        let order = other.damage.partial_cmp(&self.damage);
+        order.unwrap_or(Ordering::Equal)
+    }
+
+    /// Whether its longest outage is clearly longer than that of `other`.
+    pub(crate) fn exceeds_outage_of(&self, other: &RankedRun) -> bool {
+        self.damage.outage_ms > other.damage.outage_ms * LIKE_FACTOR
+    }
+
+    /// Returns the cause of its main violation.
+    pub fn cause(&self) -> Option<Cause> {
+        self.violation.as_ref().map(|violation| violation.cause)
+    }
+
+    /// Whether it lost records that Kafka does not promise to keep, which fails nothing.
+    pub fn is_unpromised(&self) -> bool {
+        self.violation
+            .iter()
+            .any(|violation| violation.is_unpromised)
+    }
+}
+
+/// Returns the most serious loss, or else the reason why a partition did not recover.
+fn main_violation(checks: &[Check]) -> Option<MainViolation> {
+    let violation_of = |property: Property| {
+        let violated = checks
+            .iter()
+            .filter(|check| check.is(property) && check.is_violated());
+        violated.min_by_key(|check| check.kind)
+    };
+    let check =
+        violation_of(Property::CommittedIsKept).or_else(|| violation_of(Property::Recovers))?;
+    let details = check.violation.as_ref()?;
+    Some(MainViolation {
+        cause: check.cause?,
+        allowed_by: details.allowed_by.clone(),
+        partition: details.partition.clone(),
+        is_unpromised: check.kind == CheckKind::AllowedLoss
+            && matches!(
+                check.excuse,
+                Some(Excuse::AllowedBySettings | Excuse::AllowedByName)
+            ),
+    })
+}

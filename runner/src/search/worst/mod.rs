@@ -1,0 +1,302 @@
+//! Chooses the runs of `isrlab worst`, and adds them up.
+//!
+//! There are three rounds: the single faults with all seeds, the pairs with one seed, and the worst pairs with the other
+//! seeds. The results have one cell for each *combination* of a profile and varied values, which adds up all its faults.
+
+mod rows;
+
+use std::collections::BTreeMap;
+
+use isrlab_protocol::properties::Property;
+use isrlab_scenarios::ScenarioPart;
+use isrlab_sim::event::Cause;
+use itertools::{Itertools, chain, iproduct};
+
+use super::replaced::{as_written, untested_expectations, untested_invariants};
+use crate::execution::unused;
+use crate::{
+    CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
+    PlanResults, Policy, RankedRun, Ranking, Rounds, RunError, RunRecord, Source, Stop,
+};
+
+pub use crate::faults::{Case, Cases, Kind, Pair, Role, SLOW_DISK_EXTRA, Timing};
+
+/// This many pairs of the highest rank get all seeds, and so do this many with the longest outages.
+const WORST_PAIRS: usize = 20;
+/// This many pairs with each cause of a violation get all seeds.
+const PAIRS_PER_CAUSE: usize = 5;
+
+/// Like [`Plan::check`], and lists the cases of each combination.
+///
+/// # Errors
+/// If an option is invalid, or a combination has no producer.
+pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
+    plan.check_with(control, |cell| plan.cases(cell).map(drop))
+}
+
+/// Does the missing runs of all rounds, until an interrupt.
+///
+/// # Errors
+/// As for [`Rounds::run`].
+pub fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+    let mut singles = Vec::new();
+    let mut pairs = Vec::new();
+    for combination in combinations(plan) {
+        for (number, case) in plan.cases(combination)?.all.iter().enumerate() {
+            let cell = plan.cell_of_case(combination, number);
+            if case.pair.is_some() {
+                &mut pairs
+            } else {
+                &mut singles
+            }
+            .push(cell);
+        }
+    }
+
+    let seeds = plan.seeds.iter().collect_vec();
+    let mut alone = Alone::default();
+    let runs = iproduct!(singles, seeds.iter().copied());
+    let read = |record| alone.add(&RankedRun::of(&record));
+    if !rounds.run(runs, pairs.len(), read)? {
+        return Ok(());
+    }
+
+    pairs.retain(|&cell| alone.is_worth_trying(plan, cell));
+    let mut harmful = Vec::new();
+    let runs = pairs.into_iter().map(|cell| (cell, seeds[0]));
+    let read = |record| {
+        let run = RankedRun::of(&record);
+        harmful.extend(alone.is_exceeded_by(plan, &run).then_some(run));
+    };
+    if !rounds.run(runs, 0, read)? {
+        return Ok(());
+    }
+
+    let by_combination = harmful
+        .into_iter()
+        .into_group_map_by(|run| plan.combination_of(run.cell));
+    // A round sorts its runs, so the order of the map does not matter.
+    let worst = by_combination.into_values().flat_map(worst_cells);
+    let runs = iproduct!(worst, seeds[1..].iter().copied());
+    rounds.run(runs, 0, drop).map(drop)
+}
+
+/// Returns the cells without a case that have runs of their own.
+fn combinations(plan: &Plan) -> impl Iterator<Item = usize> {
+    (0..plan.cells()).filter(|&cell| plan.source(cell) == cell)
+}
+
+/// Returns the cells of the pairs that get all seeds.
+fn worst_cells(mut runs: Vec<RankedRun>) -> Vec<usize> {
+    runs.sort_by(RankedRun::by_rank);
+    let by_cause = runs
+        .iter()
+        .into_group_map_by(|run| run.cause().map(Cause::name));
+    let highest = by_cause.into_iter().flat_map(|(cause, runs)| {
+        let count = cause.map_or(WORST_PAIRS, |_| PAIRS_PER_CAUSE);
+        runs.into_iter().take(count)
+    });
+
+    let by_outage = runs
+        .iter()
+        .sorted_by(|one, other| other.damage.outage_ms.total_cmp(&one.damage.outage_ms));
+    let worst = chain!(highest, by_outage.take(WORST_PAIRS));
+    worst.map(|run| run.cell).collect()
+}
+
+/// What each single fault did in all its seeds, by its cell.
+#[derive(Default)]
+struct Alone(BTreeMap<usize, Effects>);
+
+#[derive(Default)]
+struct Effects {
+    damage: Damage,
+    has_shrunk: bool,
+    causes: Vec<Cause>,
+    failed: Vec<CheckId>,
+}
+
+impl Alone {
+    fn add(&mut self, run: &RankedRun) {
+        let effects = self.0.entry(run.cell).or_default();
+        effects.damage = effects.damage.max(run.damage);
+        effects.has_shrunk |= run.has_shrunk;
+        effects.causes.extend(run.cause());
+        effects.failed.extend(run.failed.iter().cloned());
+    }
+
+    /// Returns the effects of the two faults of the `pair` in a cell. An interrupt can have left them unknown.
+    fn of(&self, plan: &Plan, cell: usize, pair: &Pair) -> Option<[&Effects; 2]> {
+        let combination = plan.combination_of(cell);
+        let [first, second] = pair
+            .singles
+            .map(|case| self.0.get(&plan.cell_of_case(combination, case)));
+        Some([first?, second?])
+    }
+
+    /// Whether the first fault of a cell's pair has the effect for which the second one waits.
+    fn is_worth_trying(&self, plan: &Plan, cell: usize) -> bool {
+        let Some(pair) = plan.case(cell).pair else {
+            return true;
+        };
+        let (Some([first, _]), Ok(cases)) = (self.of(plan, cell, &pair), plan.cases(cell)) else {
+            return true;
+        };
+        match pair.timing {
+            Timing::AtStart => true,
+            Timing::AfterShrink => first.has_shrunk,
+            // The outage still lasts when the second fault begins.
+            Timing::AtEnd => 2.0 * first.damage.outage_ms > cases.length.as_millis() as f64,
+        }
+    }
+
+    /// Whether a run did more than each of its faults does alone. That is true of a single fault.
+    fn is_exceeded_by(&self, plan: &Plan, run: &RankedRun) -> bool {
+        let pair = plan.case(run.cell).pair;
+        let Some([first, second]) = pair.and_then(|pair| self.of(plan, run.cell, &pair)) else {
+            return true;
+        };
+        let is_new = |cause| !chain!(&first.causes, &second.causes).contains(&cause);
+        let fails_anew = |id| !chain!(&first.failed, &second.failed).contains(id);
+        run.damage.exceeds(first.damage.max(second.damage))
+            || run.cause().is_some_and(is_new)
+            || run.failed.iter().any(fails_anew)
+    }
+}
+
+/// Leaves a record with the checks that count in `isrlab worst`, and names them as the user's scenario does.
+///
+/// # Panics
+/// If the record's cell has no case.
+pub fn judged(plan: &Plan, mut record: RunRecord) -> RunRecord {
+    let policy = Policy {
+        source: Source::FaultTable(plan.case(record.cell).allowed_losses()),
+        ..plan.policy()
+    };
+    let has_violation = record
+        .checks
+        .iter()
+        .any(|check| check.kind == CheckKind::Guarantee && check.is_violated());
+
+    record.checks.retain(|check| match check.id {
+        // The table shows the harm. A fault may have no effect, as on a broker that has already stopped.
+        _ if check.kind.is_harm() => false,
+        CheckId::Fault(_) => false,
+        // `gaps` names each topic without a producer, even if it has records.
+        CheckId::Part(ScenarioPart::Topic(_)) => false,
+        // A partition that stays offline also cuts its run short.
+        CheckId::Fact(Fact::LongEnough) => !has_violation,
+        _ => true,
+    });
+    for check in &mut record.checks {
+        if let Some(written) = as_written(check, &plan.scenario, plan.profile(record.cell)) {
+            *check = Check::new(written, &policy);
+        }
+    }
+    record
+}
+
+/// The sums of one combination so far.
+#[derive(Default)]
+struct Sums {
+    result: CellResult,
+    totals: Vec<CheckTotal>,
+}
+
+impl PlanResults {
+    /// Adds up and ranks the [`judged`] records of `isrlab worst`, which must be in the order of the plan.
+    ///
+    /// # Errors
+    /// The first error among `records`.
+    pub fn of_worst(
+        plan: &Plan,
+        records: impl IntoIterator<Item = Result<RunRecord, RunError>>,
+    ) -> Result<Self, RunError> {
+        let mut results = PlanResults::new(plan, plan.worst_command(), Stop::Interrupt);
+        let mut ranking = Ranking::default();
+        let mut sums: BTreeMap<usize, Sums> = BTreeMap::new();
+        let mut alone = Alone::default();
+
+        for record in records {
+            let mut record = record?;
+            let combination = plan.combination_of(record.cell);
+            // The single faults of a combination have lower numbers than its pairs.
+            let mut run = RankedRun::of(&record);
+            run.adds_harm = alone.is_exceeded_by(plan, &run);
+            if plan.case(record.cell).pair.is_none() {
+                alone.add(&run);
+            }
+            ranking.runs.entry(combination).or_default().push(run);
+
+            let Sums { result, totals } = sums.entry(combination).or_default();
+            result.add(&record, plan);
+            result.cell = combination;
+            results.not_validated.append(&mut record.not_validated);
+            for check in record.checks {
+                let needs_each_fault = needs_each_fault(&check, plan);
+                let total = CheckTotal {
+                    cell: Some(record.cell),
+                    ..CheckTotal::of_run(check, record.seed)
+                };
+                if needs_each_fault {
+                    total.add_seed_to(totals);
+                } else {
+                    total.add_to(totals);
+                }
+            }
+        }
+
+        for (combination, Sums { result, mut totals }) in sums {
+            for total in totals
+                .iter_mut()
+                .filter(|total| total.outcome.needs_attention())
+            {
+                total.fault = total
+                    .cell
+                    .map(|cell| plan.case(cell).name())
+                    .unwrap_or_default();
+            }
+            let gaps = gaps(plan, combination, &*plan.cases(combination)?, &totals);
+            let policy = plan.policy();
+            totals.extend(gaps.into_iter().map(|gap| CheckTotal::new(gap, &policy)));
+            results.add_cell(result, totals);
+        }
+        for runs in ranking.runs.values_mut() {
+            runs.sort_by(RankedRun::by_rank);
+        }
+        results.ranking = Some(ranking);
+
+        let untested = untested_expectations(&results);
+        Ok(results.finish(Some(plan.runs()), untested))
+    }
+}
+
+/// Whether the worst outcome of a check counts, even if that is a missing test. Otherwise one run that tests it is enough.
+fn needs_each_fault(check: &Check, plan: &Plan) -> bool {
+    match check.id {
+        CheckId::Expectation(index) => !plan.scenario.expectations()[index].is_conditional(),
+        _ => matches!(check.kind, CheckKind::Settling | CheckKind::AllowedLoss),
+    }
+}
+
+/// Observes everything that the runs of a combination should have tested, and did not.
+fn gaps(plan: &Plan, combination: usize, cases: &Cases, totals: &[CheckTotal]) -> Vec<Observation> {
+    let checks = totals.iter().map(|total| &*total.check);
+    let mut gaps = plan.gate.untested(checks.clone());
+    gaps.extend(untested_invariants(
+        &plan.scenario,
+        plan.profile(combination),
+    ));
+    gaps.extend(
+        cases
+            .unwritten_topics()
+            .map(|name| unused::unwritten_topic(name)),
+    );
+
+    let mut tested = checks.filter(|check| check.is_tested());
+    if !tested.any(|check| check.is(Property::CommittedIsKept)) {
+        let advice = "the cluster needs a [[producer]] that can write";
+        gaps.push(Observation::not_tested(Fact::NothingAcknowledged, advice));
+    }
+    gaps
+}
