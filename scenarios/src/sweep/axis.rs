@@ -237,12 +237,17 @@ fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeErro
         Some(_) => return Err(RangeError::UnknownScale),
     };
 
-    let values = range::values(
+    let mut values = range::values(
         range_end(key, first.trim())?,
         range_end(key, last.trim())?,
         count,
         scale,
     )?;
+    // The ends are the user's own values. A short range can have fewer distinct values than `count`.
+    for value in &mut values[1..count - 1] {
+        *value = value.rounded_for(key);
+    }
+    values.dedup();
     Ok(values
         .into_iter()
         .filter_map(|quantity| Some((quantity.as_override()?, quantity)))
@@ -357,6 +362,23 @@ mod tests {
     }
 
     #[test]
+    fn a_range_has_only_values_that_its_key_accepts() {
+        for (given, wanted) in [
+            (
+                "session.ms=6s..18s/8",
+                "6000 7714 9429 11143 12857 14571 16286 18000",
+            ),
+            ("linger.ms=1..50/5/log", "1 3 7 19 50"),
+            ("linger.ms=0..2/8", "0 1 2"),
+            ("rule.calm=1s..2s/4", "1000 1333 1667 2000"),
+            ("min.insync.replicas=1..3/20", "1 2 3"),
+            ("link.follower.latency=1ms..2ms/3", "1 1.5 2"),
+        ] {
+            assert_eq!(columns(given).1.join(" "), wanted, "{given}");
+        }
+    }
+
+    #[test]
     fn values_may_hold_commas_in_brackets() {
         let given =
             "link.follower.latency={ kind = \"uniform\", min = \"1ms\", max = \"2ms\" },3ms";
@@ -385,7 +407,6 @@ mod tests {
             ("k=400KB..800KB/3", "\"400KB\", which is ambiguous"),
             ("k=1s..5sec/3", "\"5sec\", which has an unknown unit"),
             ("k=1M..5M/3", "\"1M\", which has an unknown unit"),
-            ("k=1..3/20", "twice"),
             ("k=1..100000/20000", "2 to 10000"),
         ] {
             let error = given.parse::<Axis>().unwrap_err().to_string();

@@ -60,6 +60,17 @@ impl Quantity {
         parse_size(text.strip_suffix("/s").unwrap_or(text)).map_or(Quantity::Text, Quantity::Bytes)
     }
 
+    /// Returns the nearest value that `key` accepts. Kafka's times and a rule's parameters are whole milliseconds.
+    pub(crate) fn rounded_for(self, key: &str) -> Quantity {
+        const MILLI: i128 = NANOS_PER_MILLI as i128;
+        match self {
+            Quantity::Nanos(nanos) if key.ends_with(".ms") || key.starts_with("rule.") => {
+                Quantity::Nanos((nanos + MILLI / 2).div_euclid(MILLI) * MILLI)
+            }
+            _ => self,
+        }
+    }
+
     /// Returns the number, with durations in milliseconds; `None` for a text.
     pub(crate) fn number(self) -> Option<f64> {
         match self {
