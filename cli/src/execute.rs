@@ -11,7 +11,7 @@ use isrlab_reports::document::Document;
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::human;
 use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{Identity, RunTables, write_checks, write_map};
+use isrlab_reports::table::{Identity, RunTables, write_checks, write_effects, write_map};
 use isrlab_runner::folder::{Folder, Manifest, Original, PLAN_FILE, REPORT_FILE};
 use isrlab_runner::{
     Control, ExitCode, Finished, Parts, Plan, PlanResults, Rounds, RunError, RunRecord, Seeds, dask,
@@ -219,6 +219,7 @@ impl RunArgs {
         if let Some(folder) = &mut folder {
             write_checks(folder, identity, &results)?;
             write_map(folder, &results)?;
+            write_effects(folder, &results)?;
             figures = figure::figures(&results, details);
             for (name, svg) in figures.iter().map(Figure::svg_file) {
                 folder.write(&name, svg.as_bytes())?;

@@ -40,8 +40,8 @@ pub(crate) struct ReplayArgs {
 pub(crate) struct SweepArgs {
     /// Try several values of a setting: a list, such as replica.lag.time.max.ms=5s,10s,30s, or a
     /// range, such as link.follower.latency=1ms..50ms/8 (8 evenly spaced values; 1ms..1s/7/log for
-    /// logarithmic spacing). Repeat the option to run all combinations [default: the scenario's
-    /// own]
+    /// logarithmic spacing). Repeat the option to run all combinations; three or more keys are
+    /// ranked by their effect [default: the scenario's own]
     #[arg(long, value_name = "KEY=VALUES")]
     vary: Vec<String>,
     /// Show and plot this metric, besides those of the expectations; repeatable [default: the most
@@ -127,6 +127,7 @@ pub(crate) fn run_sweep(
             Some(folder) => write_differences(folder, &parts, &mut results)?,
             None => results.compare(&parts, |_| Ok(()))?,
         }
+        results.rank_keys(&parts)?;
         results.explain(&mut Budget::new(plan.threads, control))?;
         let failed_run = observe_worst_failure(&results, control)?;
         Ok::<_, RunError>((results, failed_run))

@@ -21,3 +21,22 @@ pub(crate) fn grouped_by<K, V>(
     }
     groups
 }
+
+/// Returns up to `max` evenly spaced items, including the first and the last, and the number of omitted items.
+///
+/// For example, with `max` = 4, it keeps the indexes 0, 3, 6 and 9 of 10 items. `max` must be at least 2.
+pub(crate) fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
+    let total = items.len();
+    if total <= max {
+        return (items, 0);
+    }
+
+    let mut kept = Vec::new();
+    for (index, candidate) in items.into_iter().enumerate() {
+        let next_wanted = (kept.len() * (total - 1)).div_ceil(max - 1);
+        if index == next_wanted {
+            kept.push(candidate);
+        }
+    }
+    (kept, total - max)
+}

@@ -7,7 +7,7 @@ use isrlab_protocol::TimeMs;
 use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
-use isrlab_runner::estimates::ConfidenceInterval;
+use isrlab_runner::estimates::{ConfidenceInterval, Difference};
 use isrlab_runner::{Check, CheckKind, Excuse, Measurement, Observed, Side, Statistic, Violation};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
@@ -39,6 +39,24 @@ pub(crate) fn doc(statistic: Statistic) -> String {
         Statistic::Share(share) => &format!("Fraction of runs in which {}", share.doc),
     };
     text.replace('`', "")
+}
+
+/// Returns a short title for a metric: the first clause of its documentation, without a remark such as ", within …" on
+/// its precision.
+pub(crate) fn description(metric: Statistic) -> String {
+    let doc = doc(metric);
+    let ends = [". ", ": ", "; ", " (", ", within "]
+        .into_iter()
+        .filter_map(|separator| doc.find(separator));
+    let mut clause = doc[..ends.min().unwrap_or(doc.len())]
+        .trim_end_matches('.')
+        .to_owned();
+
+    // Start in lower case, unless the first word is an abbreviation such as ISR.
+    if let [b'A'..=b'Z', b'a'..=b'z', ..] = clause.as_bytes() {
+        clause[..1].make_ascii_lowercase();
+    }
+    clause
 }
 
 /// Whether several seeds are shown by their maximum, and not by their mean.
@@ -195,36 +213,29 @@ pub(crate) fn shown_and_closest(
     }
 }
 
-/// Formats a mean and half the width of its interval in one unit: `13.6 ± 0.5 s`. A share is in percentage points.
-pub(crate) fn with_margin(statistic: Statistic, mean: f64, margin: f64) -> String {
-    rounded(statistic, [mean, margin], margin, |[mean, margin], unit| {
-        format!("{mean} ± {margin}{unit}")
-    })
-}
-
-/// Formats a mean whose interval reaches from 0 to `high`: `1.5 s (true mean < 3.3 s)`.
-/// Readers would take `0 to 3.3 s` for the range of the seeds.
-pub(crate) fn with_upper_end(statistic: Statistic, mean: f64, high: f64) -> String {
-    rounded(
-        statistic,
-        [mean, high],
-        high - mean,
-        |[mean, high], unit| format!("{mean}{unit} (true mean < {high}{unit})"),
-    )
-}
-
-/// Passes a mean, another number and their unit to `join`. If `margin` is negligible, it returns only the mean.
+/// Formats a mean and its interval in one unit: `9.6 ± 4.7 s`, or `21 s (8 to 60)` if the mean is not in the middle.
+/// A share is in percentage points.
 ///
-/// Both get the decimals that show one digit of `margin`, or two if it begins with 1 or 2.
-fn rounded(
+/// The numbers get the decimals that show two digits of the shorter margin.
+pub(crate) fn with_interval(
     statistic: Statistic,
-    [mean, other]: [f64; 2],
-    margin: f64,
-    join: impl Fn([String; 2], &str) -> String,
+    mean: f64,
+    ConfidenceInterval { low, high }: ConfidenceInterval,
 ) -> String {
+    /// Up to this ratio of the two margins, the longer one stands for both.
+    const SYMMETRIC_RATIO_MAX: f64 = 1.25;
     const DECIMALS_MAX: usize = 6;
     /// The margin must be at least this many units of the last decimal.
-    const MARGIN_UNITS_MIN: f64 = 3.0;
+    const MARGIN_UNITS_MIN: f64 = 10.0;
+
+    let longer = (mean - low).max(high - mean);
+    let shorter = (mean - low).min(high - mean);
+    let is_symmetric = longer <= SYMMETRIC_RATIO_MAX * shorter;
+    let margin = if is_symmetric || shorter <= 0.0 {
+        longer
+    } else {
+        shorter
+    };
 
     let (size, unit) = match (
         statistic.metric().map(|metric| metric.unit),
@@ -237,36 +248,59 @@ fn rounded(
         (Some(MetricUnit::Count | MetricUnit::PerSecond), _) => (1.0, ""),
         (None, _) => (0.01, " points"),
     };
-    let mean = mean / size;
-    let other = other / size;
-    let margin = margin / size;
 
-    let is_enough = |&decimals: &usize| margin * libm::exp10(decimals as f64) >= MARGIN_UNITS_MIN;
-    match (0..=DECIMALS_MAX).find(is_enough) {
-        None => human::trimmed(mean, DECIMALS_MAX) + unit,
-        Some(0) => join(
-            [mean, other].map(|number| human::count(number.round())),
-            unit,
-        ),
-        Some(decimals) => join(
-            [mean, other].map(|number| format!("{number:.decimals$}")),
-            unit,
+    let is_enough =
+        |&decimals: &usize| margin / size * libm::exp10(decimals as f64) >= MARGIN_UNITS_MIN;
+    let decimals = (0..DECIMALS_MAX).find(is_enough).unwrap_or(DECIMALS_MAX);
+    let format = |number: f64| match human::trimmed(number / size, decimals).as_str() {
+        "0" => "0".to_owned(),
+        _ => human::with_separators(format!("{:.decimals$}", number / size)),
+    };
+
+    let [mean, low, high, margin] = [mean, low, high, margin].map(format);
+    if is_symmetric {
+        format!("{mean} ± {margin}{unit}")
+    } else {
+        format!("{mean}{unit} ({low} to {high})")
+    }
+}
+
+/// Formats a change of a metric with its sign: `+1.20 s`, or `-25 points` for a share.
+pub(crate) fn signed(statistic: Statistic, change: f64) -> String {
+    let size = match statistic {
+        _ if change == 0.0 => return "0".to_owned(),
+        Statistic::Share(_) => human::share(change.abs()).replace('%', "points"),
+        Statistic::Metric(_) => measured(statistic, change.abs()),
+    };
+    format!("{}{size}", if change > 0.0 { '+' } else { '-' })
+}
+
+/// Formats a mean difference with its interval, `+9.6 ± 4.7 s`, or else with its seeds: `+50 ms (higher in 1 of 20 seeds)`.
+pub(crate) fn difference(statistic: Statistic, difference: &Difference) -> String {
+    let pairs = &difference.pairs;
+    let Some(mean) = pairs.difference.mean() else {
+        return "–".to_owned();
+    };
+
+    let seeds = pairs.difference.count();
+    match difference.interval {
+        Some(interval) if pairs.differ() => {
+            let sign = if mean > 0.0 { "+" } else { "" };
+            format!("{sign}{}", with_interval(statistic, mean, interval))
+        }
+        _ if mean == 0.0 || seeds == 1 => signed(statistic, mean),
+        _ => format!(
+            "{} ({} in {})",
+            signed(statistic, mean),
+            if mean > 0.0 { "higher" } else { "lower" },
+            some_seeds(pairs.agreeing(), seeds)
         ),
     }
 }
 
-/// Formats a mean difference with its sign: `+1.2 ± 0.5 s`.
-pub(crate) fn difference(
-    statistic: Statistic,
-    mean: f64,
-    interval: Option<ConfidenceInterval>,
-) -> String {
-    let margin = interval.map_or(0.0, |interval| (interval.high - interval.low) / 2.0);
-    if mean == 0.0 && margin == 0.0 {
-        return "0".to_owned();
-    }
-    let sign = if mean > 0.0 { "+" } else { "" };
-    format!("{sign}{}", with_margin(statistic, mean, margin))
+/// Returns a text such as `1 of 8 seeds`.
+pub(crate) fn some_seeds(some: u64, all: u64) -> String {
+    format!("{} of {}", human::count(some), human::counted(all, "seed"))
 }
 
 /// Names a check, whatever its status.

@@ -17,6 +17,7 @@ pub use error::RunError;
 pub use execution::budget::Budget;
 pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
+pub use execution::effects::{Effect, EffectKind, KeyStep, RANKED_KEYS_MIN};
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, FaultDimension, Plan, RestoredPlan, Seeds, options, quoted};
 pub use execution::ranking::{

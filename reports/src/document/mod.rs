@@ -239,6 +239,19 @@ impl Block {
         blocks.collect()
     }
 
+    /// Joins groups of blocks. The terminal has an empty line between two groups.
+    fn paragraphs(groups: impl IntoIterator<Item = Vec<Block>>) -> Vec<Self> {
+        let mut blocks = Vec::new();
+        for mut group in groups {
+            group.retain(|block| !block.is_empty());
+            if !blocks.is_empty() && !group.is_empty() {
+                blocks.push(Block::terminal_only("\n".into()));
+            }
+            blocks.extend(group);
+        }
+        blocks
+    }
+
     fn brief(block: Block) -> Self {
         Block::Brief(Box::new(block))
     }

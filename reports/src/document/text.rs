@@ -29,7 +29,7 @@ const HEADER_ROW: usize = 0;
 
 /// Selects either the [`Block::Brief`] or the [`Block::Verbose`] blocks.
 #[derive(Clone, Copy, PartialEq)]
-enum Verbosity {
+pub(super) enum Verbosity {
     Brief,
     Verbose,
 }
@@ -157,7 +157,7 @@ fn item_text(item: &Item) -> String {
 /// Lays out a table within [`WIDTH`], with two spaces between columns.
 ///
 /// Long headers and cells are wrapped. If that is not enough, the columns are split into several
-/// tables that repeat the first column.
+/// tables that repeat the names of the rows.
 fn table(table: &Table) -> String {
     let layout = |width_max| {
         table
@@ -178,15 +178,21 @@ fn table(table: &Table) -> String {
         .unwrap_or(WRAPPED_WIDTH_MIN);
     let columns = layout(width_max);
 
-    // Each part is a table of its own, and repeats the column that names the rows.
-    let row_names = &columns[0];
-    let mut parts = vec![vec![row_names]];
-    for column in &columns[1..] {
+    // Each part is a table of its own, and repeats the columns that name the rows. A grid can have several.
+    let names = columns.iter().take_while(|column| !column.is_number);
+    let name_count = if table.numbers_heading.is_empty() {
+        1
+    } else {
+        names.count()
+    };
+    let (row_names, others) = columns.split_at(name_count);
+    let mut parts = vec![row_names.iter().collect_vec()];
+    for column in others {
         match parts.last_mut() {
             Some(part) if fits(part.iter().chain([&column]).map(|column| column.width)) => {
                 part.push(column)
             }
-            _ => parts.push(vec![row_names, column]),
+            _ => parts.push(row_names.iter().chain([column]).collect()),
         }
     }
     let texts = parts

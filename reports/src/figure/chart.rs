@@ -804,9 +804,17 @@ impl Sheet<'_> {
     fn row_title(&mut self, row: &FigureRow, (_, axis_max): Extent) {
         let mut title = format!("{}{}", row.title, row.note);
         if !title.is_empty() && row.cap.is_finite() {
-            let (_, peak) = row.extent(self.x_range);
+            // The end of an error bar is no measured value.
+            let measured = row
+                .series
+                .iter()
+                .filter(|series| !matches!(series.data, Data::Intervals(_)));
+            let (_, peak) = extent(measured.flat_map(|series| series.heights(self.x_range)));
+            let (_, highest) = row.extent(self.x_range);
             if peak > axis_max {
                 title += &format!(" (the peak of {} is off the scale)", row.y.label(peak));
+            } else if highest > axis_max {
+                title += " (an error bar is off the scale)";
             }
         }
 

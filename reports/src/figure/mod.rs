@@ -1,4 +1,4 @@
-//! Figures in four forms: rows over time, a distribution, lines over a varied key, and heat maps.
+//! Figures in five forms: rows over time, a distribution, lines over a varied key, heat maps, and a ranking of keys.
 //!
 //! A [`Figure`] has panels, a panel has rows that share the x axis, and a row has series in data units.
 //! `chart.rs` draws it. To add a figure of a replay, write a function that builds its rows, and add it to
@@ -6,6 +6,7 @@
 
 mod chart;
 mod downtime;
+mod effects;
 mod hover;
 mod lag;
 mod lanes;
@@ -45,9 +46,11 @@ pub fn figures(results: &PlanResults, details: &Details) -> Vec<Figure> {
     } else {
         crate::human::seeds(plan.seeds.first, plan.seeds.count)
     };
+    let grid = Grid::new(results);
     figures.extend(match &results.ranking {
         Some(ranking) => worst::figures(plan, ranking),
-        None => sweep::figures(&Grid::new(results)),
+        None if grid.is_ranked() => effects::figures(&grid),
+        None => sweep::figures(&grid),
     });
 
     // Each figure is also a file of its own, so it names its scenario and its inputs.

@@ -268,24 +268,8 @@ impl FigureRow {
     }
 
     /// Returns the smallest range of y that contains 0 and the data within a range of x.
-    pub(super) fn extent(&self, (from, to): Extent) -> Extent {
-        extent(self.series.iter().flat_map(|series| {
-            match &series.data {
-                Data::Line { parts, .. } => parts
-                    .iter()
-                    .flat_map(|part| super::reduce::clipped(part, (from, to)))
-                    .map(|(_, y)| y)
-                    .collect(),
-                Data::Points(_, points) => points
-                    .iter()
-                    .filter(|(x, _)| (from..=to).contains(x))
-                    .map(|&(_, y)| y)
-                    .collect(),
-                Data::Intervals(bars) => bars.iter().flat_map(|bar| [bar.low, bar.high]).collect(),
-                Data::Limit(y) => vec![*y],
-                Data::Spans(..) | Data::Label { .. } | Data::Cell { .. } => Vec::new(),
-            }
-        }))
+    pub(super) fn extent(&self, x: Extent) -> Extent {
+        extent(self.series.iter().flat_map(|series| series.heights(x)))
     }
 
     /// Returns the highest value of the whole row, at least 0.
@@ -350,6 +334,25 @@ impl Series {
             *width = WIDE_STROKE_WIDTH;
         }
         self
+    }
+
+    /// Returns the y of each point and each end of a bar within a range of x.
+    pub(super) fn heights(&self, (from, to): Extent) -> Vec<f64> {
+        match &self.data {
+            Data::Line { parts, .. } => parts
+                .iter()
+                .flat_map(|part| super::reduce::clipped(part, (from, to)))
+                .map(|(_, y)| y)
+                .collect(),
+            Data::Points(_, points) => points
+                .iter()
+                .filter(|(x, _)| (from..=to).contains(x))
+                .map(|&(_, y)| y)
+                .collect(),
+            Data::Intervals(bars) => bars.iter().flat_map(|bar| [bar.low, bar.high]).collect(),
+            Data::Limit(y) => vec![*y],
+            Data::Spans(..) | Data::Label { .. } | Data::Cell { .. } => Vec::new(),
+        }
     }
 
     /// Whether the series is a line with an entry in a legend.

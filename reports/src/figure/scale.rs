@@ -3,6 +3,8 @@
 //! The plotting library's own ticks and logarithms depend on the platform's maths, and have no minutes or hours.
 //! A *value* is in data units. Its *position* is its place on a linear axis, after any logarithm.
 
+use isrlab_runner::Statistic;
+use isrlab_sim::summary::metric::MetricUnit;
 use itertools::Itertools;
 
 use crate::human;
@@ -64,6 +66,15 @@ fn log_nanos(logarithm: f64) -> String {
 }
 
 impl Scale {
+    /// Returns the linear scale for the values of a metric.
+    pub(super) fn of(metric: Statistic) -> Scale {
+        match metric.metric().map(|metric| metric.unit) {
+            Some(MetricUnit::Milliseconds | MetricUnit::Moment) => Scale::Time,
+            None => Scale::Share,
+            _ => Scale::Count,
+        }
+    }
+
     /// Puts the labels at 0, 1, 2 and so on. On a y axis the first is at the top.
     pub(super) fn categories(labels: impl IntoIterator<Item = String>) -> Scale {
         Scale::Named((0..).map(f64::from).zip(labels).collect())

@@ -1,6 +1,6 @@
 //! Builds the figures of a sweep, which runs a scenario with every combination of the values of some settings (keys).
 //!
-//! A heat map shows a metric over the last two varied keys, and a line chart shows it over the last numeric key. If the
+//! These figures show up to two keys. A heat map shows a metric over both, and a line chart over the last numeric one. If the
 //! sweep compares several profiles (such as Kafka versions), the line chart has a line for each profile, and also shows
 //! each profile's difference from the first profile.
 //!
@@ -10,7 +10,6 @@
 mod formulas;
 
 use isrlab_runner::{CellResult, CheckId, PlanResults, Statistic};
-use isrlab_sim::summary::metric::MetricUnit;
 use itertools::Itertools;
 
 use super::chart::heat;
@@ -20,7 +19,7 @@ use super::model::{
 };
 use super::scale::Scale;
 use crate::grid::{AxisQuantity, ByPoint, Estimate, Grid, Region};
-use crate::group::grouped;
+use crate::group::{grouped, spread};
 use crate::{human, wording};
 
 /// The maximum number of panels in a figure. The caption says how many more panels were omitted.
@@ -47,8 +46,8 @@ const CELL_HEIGHT_MAX: f64 = 30.0;
 const STEP_TOLERANCE: f64 = 0.1;
 /// An expected limit above this multiple of the highest value is not drawn, because it would flatten the lines.
 const LIMIT_MULTIPLE_MAX: f64 = 4.0;
-/// Error bars are cut off at this multiple of the highest value. With few seeds they are long, and would flatten the
-/// lines.
+/// Error bars are cut off at this multiple of the highest value. With skewed values they are long, and would
+/// flatten the lines.
 const INTERVAL_MULTIPLE_MAX: f64 = 2.0;
 /// The x axis is logarithmic if its largest value exceeds this multiple of its smallest value, so that the small values
 /// stay apart.
@@ -164,8 +163,8 @@ fn region_swatch(number: f64) -> Swatch {
     Swatch::of_region(REGIONS[number as usize])
 }
 
-/// Builds a heat map of the settings under which followers stay in the ISR, flap, or stay out. Returns `None` if fewer
-/// than two keys vary, or if [`Grid::has_regions`] is false.
+/// Builds a heat map of the settings under which followers stay in the ISR, flap, or stay out. Returns `None` unless
+/// two keys vary, or if [`Grid::has_regions`] is false.
 fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
     if !grid.has_regions() {
         return None;
@@ -196,24 +195,6 @@ fn regions(grid: &Grid<'_>, own_point: Option<&[usize]>) -> Option<Figure> {
         legend_title: "In most runs, followers".into(),
         ..map
     })
-}
-
-/// Returns a short title for a metric: the first clause of its documentation, without a remark such as ", within …" on
-/// its precision.
-fn description(metric: Statistic) -> String {
-    let doc = wording::doc(metric);
-    let ends = [". ", ": ", "; ", " (", ", within "]
-        .into_iter()
-        .filter_map(|separator| doc.find(separator));
-    let mut clause = doc[..ends.min().unwrap_or(doc.len())]
-        .trim_end_matches('.')
-        .to_owned();
-
-    // Start in lower case, unless the first word is an abbreviation such as ISR.
-    if let [b'A'..=b'Z', b'a'..=b'z', ..] = clause.as_bytes() {
-        clause[..1].make_ascii_lowercase();
-    }
-    clause
 }
 
 /// Profiles whose results are equal in every cell.
@@ -343,11 +324,7 @@ impl<'a> MetricPlot<'a> {
     }
 
     fn scale(&self) -> Scale {
-        match self.metric.metric().map(|metric| metric.unit) {
-            Some(MetricUnit::Milliseconds | MetricUnit::Moment) => Scale::Time,
-            None => Scale::Share,
-            _ => Scale::Count,
-        }
+        Scale::of(self.metric)
     }
 
     /// Returns the range of the values, or 0 to 1 if all are 0.
@@ -370,7 +347,7 @@ impl<'a> MetricPlot<'a> {
         let is_maximum = matches!(aggregate, Aggregate::Usual) && wording::is_maximum(self.metric);
         match self.metric {
             Statistic::Share(_) => "percentage of runs".to_owned(),
-            metric => description(metric) + &self.grid.over_seeds(metric, is_maximum),
+            metric => wording::description(metric) + &self.grid.over_seeds(metric, is_maximum),
         }
     }
 
@@ -392,7 +369,7 @@ impl<'a> MetricPlot<'a> {
 
         Figure {
             name: format!("{prefix}-{}", self.metric.name()),
-            title: description(self.metric),
+            title: wording::description(self.metric),
             panels,
             caption: self.notes,
             ..Figure::default()
@@ -423,12 +400,12 @@ impl<'a> MetricPlot<'a> {
         })
     }
 
-    /// Builds a heat map over the last two varied keys, or returns `None` if fewer than two keys vary. `paint` chooses
+    /// Builds a heat map with a panel for each profile group, or returns `None` unless two keys vary. `paint` chooses
     /// the background for a value. The cell at `own_point`, which has the scenario's original settings, gets a frame.
-    ///
-    /// Each profile group has a panel for each combination of the other keys' values. Equal panels are merged.
     fn map(mut self, own_point: Option<&[usize]>, paint: impl Fn(f64) -> Fill) -> Option<Figure> {
-        let (other_keys, [up, across]) = self.grid.keys.split_last_chunk()?;
+        let [up, across] = &self.grid.keys[..] else {
+            return None;
+        };
         let (y_title, y_labels) = up.axis(up.has_equal_ratios());
         let (x_title, x_labels) = across.axis(across.has_equal_ratios());
 
@@ -439,30 +416,23 @@ impl<'a> MetricPlot<'a> {
         let cell_height = (MAP_HEIGHT / rows.len() as f64).clamp(CELL_HEIGHT_MIN, CELL_HEIGHT_MAX);
         let height = cell_height * rows.len() as f64;
 
-        let groups = self.drawn_groups();
-        let (combinations, skipped_combinations) = combinations(other_keys);
-        let skipped_panels = skipped_combinations * groups.len();
         let mut maps = Vec::new();
-        for (group, fixed) in groups.into_iter().cartesian_product(&combinations) {
+        for group in self.drawn_groups() {
             let mut cells = Vec::new();
             for (y, &row) in rows.iter().enumerate() {
                 for (x, &column) in columns.iter().enumerate() {
-                    let point = [fixed.as_slice(), &[row, column]].concat();
+                    let point = [row, column];
                     let value = estimate_at(&group.values, &point).value;
-                    let is_marked = own_point == Some(&point);
+                    let is_marked = own_point == Some(&point[..]);
                     cells.push(self.cell((x as f64, y as f64), value, is_marked, &paint));
                 }
             }
 
-            let mut name = group.names.join(", ");
-            for (key, &value) in other_keys.iter().zip(fixed) {
-                name += &format!(", {} = {}", key.label, key.values[value]);
-            }
             let map = FigureRow {
                 height,
                 ..FigureRow::new(&y_title, y.clone(), cells)
             };
-            maps.push((map, name));
+            maps.push((map, group.names.join(", ")));
         }
         let panels = grouped(maps)
             .into_iter()
@@ -477,7 +447,7 @@ impl<'a> MetricPlot<'a> {
             x_range: (-0.5, columns.len() as f64 - 0.5),
             has_categories: across.numbers.is_none(),
             columns: COLUMNS,
-            ..self.figure("heat-map", panels, skipped_panels)
+            ..self.figure("heat-map", panels, 0)
         };
         add_map_legend(&mut figure);
         Some(figure)
@@ -617,10 +587,10 @@ impl<'a> MetricPlot<'a> {
         let profiles = &results.plan.profiles;
         let mut differences = vec![ByPoint::new(); profiles.len()];
         for comparison in &results.differences {
-            let pairs = comparison.metric(self.metric);
+            let difference = comparison.difference(self.metric);
             let estimate = Estimate {
-                value: pairs.difference.mean(),
-                interval: pairs.interval(),
+                value: difference.pairs.difference.mean(),
+                interval: difference.interval.filter(|_| difference.pairs.differ()),
             };
             differences[comparison.cell % profiles.len()]
                 .insert(self.grid.point_of(comparison.cell), estimate);
@@ -697,6 +667,16 @@ impl<'a> MetricPlot<'a> {
         if !panels.iter().all(has_differences) {
             self.notes
                 .push("Differences between the profiles are not drawn where all are 0.".into());
+        }
+        if wording::is_maximum(self.metric) && results.plan.seeds.count > 1 {
+            let maxima = results
+                .cells
+                .iter()
+                .filter_map(|cell| cell.metric(self.metric).max());
+            let (_, highest) = extent(maxima);
+            let highest = (self.format)(highest);
+            self.notes
+                .push(format!("The highest value of a single run is {highest}."));
         }
         if !self.limits.is_empty() && results.plan.seeds.count > 1 {
             self.notes.push(
@@ -822,13 +802,24 @@ impl<'a> XAxis<'a> {
                 .caption
                 .push("Some lines are equal, and cover each other.".into());
         }
-        let has_error_bars = figure
-            .series()
-            .any(|series| matches!(&series.data, Data::Intervals(bars) if !bars.is_empty()));
-        if has_error_bars {
+        let mut bars = 0;
+        let mut dots = 0;
+        for series in figure.series() {
+            match &series.data {
+                Data::Intervals(list) => bars += list.len(),
+                Data::Points(_, list) => dots += list.len(),
+                _ => {}
+            }
+        }
+        if bars > 0 {
             figure
                 .caption
                 .push("Error bars are 95 % confidence intervals.".into());
+        }
+        if (1..dots).contains(&bars) {
+            figure
+                .caption
+                .push("A point has none if its seeds are equal, or too few of them vary.".into());
         }
 
         let (mut x_title, mut labels) = match self.key {
@@ -942,25 +933,6 @@ fn panel(title: String, row: FigureRow) -> Panel {
 fn combinations<'a>(keys: impl IntoIterator<Item = &'a AxisQuantity>) -> (Vec<Vec<usize>>, usize) {
     let values = keys.into_iter().map(AxisQuantity::ascending);
     spread(values.multi_cartesian_product().collect(), COMBINATIONS_MAX)
-}
-
-/// Returns up to `max` evenly spaced items, including the first and the last, and the number of omitted items.
-///
-/// For example, with `max` = 4, it keeps the indexes 0, 3, 6 and 9 of 10 items. `max` must be at least 2.
-fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
-    let total = items.len();
-    if total <= max {
-        return (items, 0);
-    }
-
-    let mut kept = Vec::new();
-    for (index, candidate) in items.into_iter().enumerate() {
-        let next_wanted = (kept.len() * (total - 1)).div_ceil(max - 1);
-        if index == next_wanted {
-            kept.push(candidate);
-        }
-    }
-    (kept, total - max)
 }
 
 /// Returns the x of each of a key's values in ascending order, and whether the axis is logarithmic.

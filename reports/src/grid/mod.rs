@@ -11,8 +11,10 @@ mod region;
 use std::collections::BTreeMap;
 
 use isrlab_protocol::properties::Property;
-use isrlab_runner::estimates::ConfidenceInterval;
-use isrlab_runner::{CellResult, CheckId, MAIN_METRICS, PlanResults, Statistic, Status};
+use isrlab_runner::estimates::{ConfidenceInterval, INTERVAL_SEEDS_MIN, Moments};
+use isrlab_runner::{
+    CellResult, CheckId, Effect, MAIN_METRICS, PlanResults, RANKED_KEYS_MIN, Statistic, Status,
+};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 pub(crate) use quantity::{AxisQuantity, LOG_SCALE};
@@ -36,7 +38,8 @@ pub(crate) struct Grid<'a> {
     pub keys: Vec<AxisQuantity>,
 }
 
-/// The value of a metric in one cell: the maximum of a maximum, and otherwise the mean with its 95 % interval.
+/// The value of a metric in one cell: the maximum of a maximum, and otherwise the mean, with its 95 % interval if the
+/// seeds give one.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) struct Estimate {
     pub value: Option<f64>,
@@ -65,28 +68,38 @@ impl Estimate {
         }
     }
 
-    /// Formats the estimate as `6.2 ± 1.2`, or as `0.4 (true mean < 1.1)` if the interval starts at 0.
-    /// Without a value it returns a dash.
-    pub(crate) fn text(self, metric: Statistic) -> String {
+    /// Formats the maximum or the mean of a metric in a cell, whichever suits the metric.
+    pub(crate) fn text(cell: &CellResult, metric: Statistic) -> String {
+        let values = cell.metric(metric);
+        match values.max() {
+            Some(max) if wording::is_maximum(metric) => wording::measured(metric, max),
+            _ => Self::mean_text(values, metric),
+        }
+    }
+
+    /// Formats a mean as `6.2 ± 1.2`, or as a dash if there are no values.
+    /// A mean without an interval says which seeds it rests on: `8 ms (above 0 in 1 of 8 seeds)`.
+    pub(crate) fn mean_text(values: Moments, metric: Statistic) -> String {
         let format = |value| wording::measured(metric, value);
-        let Some(value) = self.value else {
+        let Some(mean) = values.mean() else {
             return "–".into();
         };
-        match self
-            .interval
-            .filter(|interval| interval.low < interval.high)
-        {
-            None => format(value),
+
+        let seeds = |some| wording::some_seeds(some, values.count());
+        let remark = match values.interval(metric).filter(|_| values.count() > 1) {
             Some(ConfidenceInterval { low, high }) if metric.is_share() => {
-                format!("{} ({} to {})", format(value), format(low), format(high))
+                format!("{} to {}", format(low), format(high))
             }
-            Some(ConfidenceInterval { low: 0.0, high }) => {
-                wording::with_upper_end(metric, value, high)
+            Some(interval) => return wording::with_interval(metric, mean, interval),
+            None if values.is_constant() => return format(mean),
+            None if values.min() == Some(0.0) => format!("above 0 in {}", seeds(values.positive())),
+            None if values.count() < INTERVAL_SEEDS_MIN => return format(mean),
+            None => {
+                let farthest = values.farthest();
+                format!("{} in {}", format(farthest.value), seeds(farthest.count))
             }
-            Some(ConfidenceInterval { low, high }) => {
-                wording::with_margin(metric, value, (high - low) / 2.0)
-            }
-        }
+        };
+        format!("{} ({remark})", format(mean))
     }
 }
 
@@ -155,9 +168,45 @@ impl<'a> Grid<'a> {
         )
     }
 
+    /// Whether the keys are too many for grids and maps, so that reports rank their effects.
+    pub(crate) fn is_ranked(&self) -> bool {
+        self.keys.len() >= RANKED_KEYS_MIN
+    }
+
+    /// Returns the effects on a metric under the profile with this index, by kind, and then the largest first.
+    pub(crate) fn effects(
+        &self,
+        profile: usize,
+        metric: Statistic,
+    ) -> impl Iterator<Item = &'a Effect> {
+        let effects = self.results.effects.iter();
+        effects.filter(move |effect| effect.profile == profile && effect.metric == metric)
+    }
+
+    /// Whether cells that differ only in the key at `position` always have the same `result`.
+    pub(crate) fn ignores_key<T: PartialEq>(
+        &self,
+        position: usize,
+        result: impl Fn(&CellResult) -> T,
+    ) -> bool {
+        let by_other_keys = self.results.cells.iter().into_group_map_by(|cell| {
+            let mut point = self.point(cell);
+            point.remove(position);
+            (&cell.profile, point)
+        });
+        let mut groups = by_other_keys.into_values();
+        groups.all(|cells| cells.into_iter().map(&result).all_equal())
+    }
+
     /// Whether one grid takes much of a screen.
     pub(crate) fn is_large(&self) -> bool {
         self.results.plan.points() > SMALL_GRID_POINTS_MAX
+    }
+
+    /// Returns the intervals that the cells have for a metric.
+    pub(crate) fn intervals(&self, metric: Statistic) -> impl Iterator<Item = ConfidenceInterval> {
+        let cells = self.results.cells.iter();
+        cells.filter_map(move |cell| Estimate::of(cell, metric).interval)
     }
 
     /// Whether the [`Estimate`] of a metric differs between cells.

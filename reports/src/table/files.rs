@@ -30,7 +30,8 @@ use super::events::EventRow;
 use super::format::{ColumnDefinition, Digits, MillisCell, Place, TableDefinition, writer};
 use super::plan::{Identity, RowScope, identity_columns, omitted_columns};
 use super::results::{
-    CellRow, CheckRow, DifferenceRow, FormulaRow, MapRow, ProducerRow, SeedValues, SummaryRow,
+    CellRow, CheckRow, DifferenceRow, EffectRow, FormulaRow, MapRow, ProducerRow, SeedValues,
+    SummaryRow,
 };
 use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
@@ -483,6 +484,26 @@ pub fn write_differences(
             .sorted_by_key(|metric| metric.name())
             .try_for_each(|&metric| file.push((&fields, DifferenceRow::new(comparison, metric))))
     })?;
+    file.into_file()?.commit()
+}
+
+/// Writes `effects.csv`, if the plan [ranks its keys](PlanResults::rank_keys).
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn write_effects(folder: &mut Folder, results: &PlanResults) -> Result<(), RunError> {
+    if results.effects.is_empty() {
+        return Ok(());
+    }
+
+    let identity = Identity::by_profile(&results.plan);
+    let table = TableDefinition::of::<EffectRow>();
+    let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Cell)?;
+    for effect in &results.effects {
+        // The first cells have the numbers of their profiles.
+        let fields = identity.fields(Some(effect.profile), None);
+        file.push((fields, EffectRow::new(effect)))?;
+    }
     file.into_file()?.commit()
 }
 

@@ -15,7 +15,9 @@ mod results;
 mod run;
 mod worst;
 
-pub use files::{EventFiles, RunTables, logs_tables, write_checks, write_differences, write_map};
+pub use files::{
+    EventFiles, RunTables, logs_tables, write_checks, write_differences, write_effects, write_map,
+};
 pub use plan::Identity;
 pub use reference::output_reference;
 pub use worst::WorstTable;

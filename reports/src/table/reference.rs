@@ -11,7 +11,7 @@ use itertools::Itertools;
 use super::events::kinds;
 use super::format::TableDefinition;
 use super::results::{
-    CellRow, CheckRow, DifferenceRow, FormulaRow, MapRow, ProducerRow, SummaryRow,
+    CellRow, CheckRow, DifferenceRow, EffectRow, FormulaRow, MapRow, ProducerRow, SummaryRow,
 };
 use super::run::tables;
 use super::worst::WorstRow;
@@ -24,12 +24,12 @@ const INTRODUCTION: &str = "\
 isrlab writes its results as CSV files. Start with `summary.csv`, which has one row of [metrics](#metrics) for each run.
 To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `formulas.csv`, `checks.csv`, `cells.csv`, `differences.csv` and `map.csv`. `worst` writes `worst.csv` and `checks.csv`, and `fuzz` only `checks.csv`.
+`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `formulas.csv`, `checks.csv`, `cells.csv`, `differences.csv`, `effects.csv` and `map.csv`. `worst` writes `worst.csv` and `checks.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that starts with `=`, `+`, `-` or `@`, even after apostrophes or spaces, gets an apostrophe before it, so that a spreadsheet does not run it as a formula.
 A negative number gets none. To restore such a text, remove its first apostrophe.
 
-Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds a column for each varied key.
+Rows begin with `scenario`, `profile` and, for a single run, `seed`. A sweep adds a column for each varied key, except in `effects.csv`.
 The name ends with the unit (`_ms`, `_bytes` or `_per_s`) unless the key has it: `--vary rule.calm=5s,10s` gives `rule.calm_ms`.
 A rule's parameter is empty under a profile without that rule, except in `differences.csv`.
 The column `cell` numbers the combinations of a profile and those values.
@@ -93,6 +93,7 @@ pub fn output_reference() -> String {
         FormulaRow::table(),
         TableDefinition::of::<CheckRow<'_>>(),
         TableDefinition::of::<DifferenceRow>(),
+        TableDefinition::of::<EffectRow>(),
         TableDefinition::of::<MapRow>(),
         TableDefinition::of::<WorstRow>(),
         TableDefinition::of::<CellRow>(),

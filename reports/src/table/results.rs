@@ -3,10 +3,10 @@
 //! Each struct is one row of the CSV file that its `rename` names. The doc comments of these structs and their fields
 //! become `docs/reference/output.md`. Related fields repeat a comment to share one entry there.
 
-use isrlab_runner::estimates::{Moments, Quantiles};
+use isrlab_runner::estimates::{Difference, Moments, Quantiles};
 use isrlab_runner::{
-    CheckKind, CheckTotal, FormulaRecord, Outcome, ProducerRecord, ProfileComparison, RunRecord,
-    Statistic, Status,
+    CheckKind, CheckTotal, Effect, FormulaRecord, Outcome, ProducerRecord, ProfileComparison,
+    RunRecord, Statistic, Status,
 };
 use isrlab_sim::summary::{METRICS, MetricValue, Subset};
 use schemars::JsonSchema;
@@ -229,9 +229,9 @@ pub(crate) struct CellRow {
     p95: Option<Digits>,
     /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     max: Option<Digits>,
-    /// The 95 % interval: Student's t for a mean, and Wilson's for a fraction.
+    /// The [95 % interval](intervals.md) of the mean; empty if the runs cannot bound it.
     interval_low: Option<Digits>,
-    /// The 95 % interval: Student's t for a mean, and Wilson's for a fraction.
+    /// The [95 % interval](intervals.md) of the mean; empty if the runs cannot bound it.
     interval_high: Option<Digits>,
 }
 
@@ -298,35 +298,106 @@ pub(crate) struct DifferenceRow {
     profile_mean: Option<Digits>,
     /// `profile_mean` minus `baseline_mean`.
     difference: Option<Digits>,
-    /// The 95 % interval of the difference, as in a paired t-test. It needs two pairs.
+    /// The [95 % interval](intervals.md) of the difference; empty if the pairs cannot bound it.
     interval_low: Option<Digits>,
-    /// The 95 % interval of the difference, as in a paired t-test. It needs two pairs.
+    /// The [95 % interval](intervals.md) of the difference; empty if the pairs cannot bound it.
     interval_high: Option<Digits>,
-    /// `lower`, `higher`, `no clear difference` if the interval includes 0, or `too few pairs`.
+    /// `lower`, `higher`, `negligible`, `no clear difference` or `too few pairs`. See [clear differences](intervals.md#clear-differences).
     result: &'static str,
 }
 
 impl DifferenceRow {
     pub(crate) fn new(comparison: &ProfileComparison, metric: Statistic) -> Self {
-        let pairs = comparison.metric(metric);
-        let interval = pairs.interval();
+        let Difference {
+            pairs,
+            interval,
+            direction,
+        } = comparison.difference(metric);
         DifferenceRow {
             baseline: text_field(&comparison.baseline),
             metric: metric.name(),
             unit: unit(metric),
             pairs: pairs.difference.count(),
-            baseline_mean: pairs.baseline.mean().map(Digits),
-            profile_mean: pairs.profile.mean().map(Digits),
+            baseline_mean: pairs.from.mean().map(Digits),
+            profile_mean: pairs.to.mean().map(Digits),
             difference: pairs.difference.mean().map(Digits),
             interval_low: interval.map(|interval| Digits(interval.low)),
             interval_high: interval.map(|interval| Digits(interval.high)),
-            result: pairs.direction().name(),
+            result: direction.name(),
         }
     }
 }
 
-/// One row is one rectangle in the heat maps of a sweep with two or more keys. Each plotted metric is a further
-/// column. So is an axis that shows its key in another form: `round_trip_ms` or `producer.NAME.sends_per_s`.
+/// One row is the [effect of a key](../guides/sweep.md#which-settings-matter) on one metric, in a sweep with three or
+/// more keys. The rows of one profile, metric and kind begin with the largest effect. A metric that never varies has none.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "effects")]
+pub(crate) struct EffectRow {
+    /// As in `cells.csv`.
+    metric: &'static str,
+    /// As in `cells.csv`.
+    unit: &'static str,
+    /// `main` for the key's largest effect, `reversal` for its largest effect in the opposite direction, or `interaction`.
+    kind: &'static str,
+    /// The key and its two compared values, as `--set` accepts them.
+    key: String,
+    /// The key and its two compared values, as `--set` accepts them.
+    from: String,
+    /// The key and its two compared values, as `--set` accepts them.
+    to: String,
+    /// The second key of an interaction, and its two values.
+    other_key: Option<String>,
+    /// The second key of an interaction, and its two values.
+    other_from: Option<String>,
+    /// The second key of an interaction, and its two values.
+    other_to: Option<String>,
+    /// Seeds that have a value on both sides.
+    seeds: u64,
+    /// The mean at `from` and at `to`. For an interaction, the effect of `key` at `other_from` and at `other_to`.
+    from_mean: Option<Digits>,
+    /// The mean at `from` and at `to`. For an interaction, the effect of `key` at `other_from` and at `other_to`.
+    to_mean: Option<Digits>,
+    /// `to_mean` minus `from_mean`.
+    effect: Option<Digits>,
+    /// As in `differences.csv`.
+    interval_low: Option<Digits>,
+    /// As in `differences.csv`.
+    interval_high: Option<Digits>,
+    /// As in `differences.csv`.
+    result: &'static str,
+}
+
+impl EffectRow {
+    pub(crate) fn new(effect: &Effect) -> Self {
+        let Difference {
+            pairs,
+            interval,
+            direction,
+        } = effect.difference;
+        let other = effect.other_step.as_ref();
+        EffectRow {
+            metric: effect.metric.name(),
+            unit: unit(effect.metric),
+            kind: effect.kind.into(),
+            key: text_field(&effect.step.key),
+            from: text_field(&effect.step.texts[0]),
+            to: text_field(&effect.step.texts[1]),
+            other_key: other.map(|step| text_field(&step.key)),
+            other_from: other.map(|step| text_field(&step.texts[0])),
+            other_to: other.map(|step| text_field(&step.texts[1])),
+            seeds: pairs.difference.count(),
+            from_mean: pairs.from.mean().map(Digits),
+            to_mean: pairs.to.mean().map(Digits),
+            effect: pairs.difference.mean().map(Digits),
+            interval_low: interval.map(|interval| Digits(interval.low)),
+            interval_high: interval.map(|interval| Digits(interval.high)),
+            result: direction.name(),
+        }
+    }
+}
+
+/// One row is one combination of a sweep with two or more keys. With two, it is a rectangle in the heat maps. Each
+/// plotted metric is a further column. So is an axis that shows its key in another form: `round_trip_ms` or `producer.NAME.sends_per_s`.
 /// With `records.per.request`, the latter ends in `requests_per_s`.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "map")]

@@ -184,7 +184,7 @@ fn a_sweep_over_a_throttle_shows_recovery_against_latency() {
             "Some runs have no value",
             "(unavailable_ms_max",
             "(catch_up_bytes_last",
-            "1 MB/s ! 58.4 MB ! 37.6 MB 3 MB/s ! 0 B ! 0 B",
+            "1 MB/s 58.4 MB 37.6 MB 3 MB/s 0 B 0 B",
         ],
     );
     assert_has(&report.read("heat-map-recovery_ms.svg"), &["no value"]);

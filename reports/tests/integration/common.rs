@@ -10,7 +10,7 @@ use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{
-    EventFiles, Identity, RunTables, write_checks, write_differences, write_map,
+    EventFiles, Identity, RunTables, write_checks, write_differences, write_effects, write_map,
 };
 use isrlab_runner::folder::{CommandKind, Folder, Manifest, Replace};
 use isrlab_runner::{
@@ -192,11 +192,13 @@ fn run_by(
     } else {
         let mut results = PlanResults::of_sweep(plan, records).unwrap();
         write_differences(&mut folder, &parts, &mut results).unwrap();
+        results.rank_keys(&parts).unwrap();
         results
     };
     tables.commit().unwrap();
     write_checks(&mut folder, identity, &results).unwrap();
     write_map(&mut folder, &results).unwrap();
+    write_effects(&mut folder, &results).unwrap();
     let mut observed = observed.into_inner().unwrap();
     observed.retain(|run| run.record.seed == results.worst_cell().unwrap().worst_seed);
     observed.sort_by_key(|run| run.record.cell);

@@ -397,32 +397,33 @@ fn the_profiles_share_each_panel_with_their_differences() {
     );
 }
 
-/// The intervals are `scipy.stats.ttest_rel(values, BASELINE).confidence_interval()` of SciPy 1.17.1.
+/// The differences are symmetric, so their intervals are Student's: the mean ± 2.364624 standard errors.
+/// If all have one sign, the margin away from 0 is 1 + 8 × 0.1256 / √8 times as long.
 /// The seeds vary far more than the profiles, so an unpaired test would find no difference.
 #[test]
-fn the_differences_in_table_text_and_figure_are_those_of_scipy() {
-    const BASELINE: [u64; 6] = [100, 250, 170, 400, 320, 90];
+fn the_differences_in_table_text_and_figure_are_paired() {
+    const BASELINE: [u64; 8] = [100, 250, 170, 400, 320, 90, 210, 130];
     for (values, low, high, text) in [
         (
-            [96, 241, 168, 391, 317, 83],
-            -8.895_565,
-            -2.437_768,
-            ["-6 ± 3", ">lower<"],
+            [84, 233, 152, 381, 300, 69, 188, 107],
+            -22.275_401,
+            -17.452_176,
+            "-19.5 (-22.3 to -17.5)",
         ),
         (
-            [100, 250, 170, 400, 320, 99],
-            -2.355_873,
-            5.355_873,
-            ["+2 ± 4", ">no clear difference<"],
+            [116, 267, 188, 419, 340, 111, 232, 153],
+            17.452_176,
+            22.275_401,
+            "+19.5 (17.5 to 22.3)",
         ),
         (
-            [103, 251, 178, 404, 322, 97],
-            1.242_022,
-            7.091_312,
-            ["+4.2 ± 2.9", ">higher<"],
+            [97, 248, 169, 400, 321, 92, 213, 134],
+            -1.547_824,
+            2.547_824,
+            "no clear difference",
         ),
     ] {
-        let mut plan = plan_of(crate::common::DEMO, "demo", &["pre-4485", "post-4485"], 6);
+        let mut plan = plan_of(crate::common::DEMO, "demo", &["pre-4485", "post-4485"], 8);
         plan.plots = vec!["records_appended".parse().unwrap()];
         let report = scripted(&varied(plan, &[]), |spec, seed, _| {
             let values = if spec.profile.name() == "pre-4485" {
@@ -431,7 +432,7 @@ fn the_differences_in_table_text_and_figure_are_those_of_scipy() {
                 values
             };
             let mut summary = summary();
-            summary.records_appended = values[seed as usize % 6];
+            summary.records_appended = values[seed as usize % 8];
             summary
         });
         let is_right = |from: f64, to: f64| (from - low).abs() < 1e-5 && (to - high).abs() < 1e-5;
@@ -443,7 +444,7 @@ fn the_differences_in_table_text_and_figure_are_those_of_scipy() {
             is_right(end("interval_low"), end("interval_high")),
             "{row:?}"
         );
-        crate::common::assert_has(&report.document.page(), &text);
+        crate::common::assert_has(&report.document.page(), &[text]);
 
         let drawn = &panels(&report, "differences-records_appended")[0].rows[1];
         assert!(drawn.series.iter().any(|series| {
@@ -696,17 +697,17 @@ fn the_overview_draws_waits_that_end_after_the_load() {
     });
 }
 
-/// The mean is 1.333, and its interval ends at 5.128.
+/// The mean is 13.25. Student's interval is 0.8 to 25.7, and the long tail moves the upper end.
 #[test]
-fn an_interval_from_zero_is_rounded_by_its_margin() {
-    let mut plan = plan_of(crate::common::DEMO, "demo", &["post-4485"], 3);
+fn a_skewed_interval_shows_both_ends() {
+    let mut plan = plan_of(crate::common::DEMO, "demo", &["post-4485"], 8);
     plan.plots = vec!["records_appended".parse().unwrap()];
     let report = scripted(&varied(plan, &[]), |_, seed, _| {
         let mut summary = summary();
-        summary.records_appended = [0, 1, 3][seed as usize % 3];
+        summary.records_appended = [1, 2, 3, 5, 9, 14, 30, 42][seed as usize % 8];
         summary
     });
-    crate::common::assert_has(&report.document.page(), &[">1 (true mean &lt; 5)<"]);
+    crate::common::assert_has(&report.document.page(), &[">13 (1 to 66)<"]);
 }
 
 #[test]

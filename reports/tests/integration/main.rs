@@ -11,6 +11,7 @@ mod lag;
 mod latency;
 mod logs;
 mod narrator;
+mod ranking;
 mod results;
 mod saved_logs;
 mod sweep_tables;

@@ -5,7 +5,7 @@ use isrlab_runner::{CheckKind, ExitCode, Plan, Seeds, Status};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::summary::RunSummary;
 
-use crate::common::{assert_has, run, scripted, summary, varied, violating};
+use crate::common::{WrittenReport, assert_has, run, scripted, summary, varied, violating};
 
 const TEXT: &str = r#"
 title = "t"
@@ -147,4 +147,101 @@ fn a_varied_key_does_not_repeat_a_column() {
     for file in ["summary.csv", "cells.csv", "checks.csv"] {
         assert_eq!(report.rows(file)[0]["duration_ms"], "200");
     }
+}
+
+/// Runs a plan whose `records_appended` follow from the profile, the lag time in s, and the seed.
+fn appended(plan: &Plan, records: fn(bool, u64, u64) -> u64) -> WrittenReport {
+    scripted(plan, |spec, seed, _| {
+        let lag = spec.replication.replica_lag_time_max.as_secs();
+        let mut summary = summary();
+        summary.records_appended = records(spec.profile.name() == "pre-4485", lag, seed);
+        summary.exercised.faults.clear();
+        summary
+    })
+}
+
+#[test]
+fn a_mean_that_rests_on_few_seeds_names_them_and_has_no_interval() {
+    let report = appended(&plan(TEXT, &[], 8), |is_old, _, seed| {
+        match (is_old, seed) {
+            (true, 5) => 80,
+            (true, _) => 0,
+            (false, 5) => 900,
+            (false, _) => seed,
+        }
+    });
+    let parts = [
+        "10 (above 0 in 1 of 8 seeds)",
+        "(900 in 1 of 8 seeds)",
+        "(higher in 8 of 8 seeds)",
+    ];
+    assert_has(&report.document.text(), &parts);
+    for file in ["cells.csv", "differences.csv"] {
+        let rows = report.rows(file);
+        let row = rows.iter().find(|row| row["metric"] == "records_appended");
+        assert_eq!(row.unwrap()["interval_high"], "", "{file}");
+    }
+}
+
+#[test]
+fn only_differences_that_matter_are_printed_and_the_largest_comes_first() {
+    let plan = plan(TEXT, &[], 8);
+    let report = scripted(&plan, |spec, _, _| {
+        let new = u64::from(spec.profile.name() == "post-4485");
+        let mut summary = summary();
+        summary.isr_shrinks += 2 * new;
+        summary.isr_expands += 5 * new;
+        summary.records_appended += new;
+        summary.history.latency.p99_ns += 1_000 * new;
+        summary
+    });
+    let rows = "ISR joins post-4485 1 +5 (higher in 8 of 8 seeds) \
+                ISR removals post-4485 1 +2 (higher in 8 of 8 seeds) 2 differences are too small to matter.";
+    assert_has(&report.document.text(), &[rows]);
+    assert!(report.read("differences.csv").contains(",negligible"));
+}
+
+#[test]
+fn a_value_has_only_the_mark_of_its_own_limit() {
+    let mut plan = plan(TEXT, &["replica.lag.time.max.ms=5s,6s"], 2);
+    let text = |plan: &Plan| {
+        appended(plan, |_, lag, _| lag - 5)
+            .document
+            .text()
+            .replace('─', "")
+    };
+    assert_has(&text(&plan), &["pre-4485 and post-4485 ✗ 0, 2 failed ✓ 1"]);
+
+    plan.plots = vec!["flapped".parse().unwrap()];
+    let text = text(&plan);
+    assert_has(
+        &text,
+        &["result of all checks", "✗ 2 of 2 failed ✓ 2 passed"],
+    );
+    assert!(!text.contains("✗ 100 %"), "{text}");
+}
+
+#[test]
+fn a_table_has_every_value() {
+    let plan = plan(TEXT, &["replica.lag.time.max.ms=1s..15s/15"], 1);
+    let report = appended(&plan, |_, lag, _| 7_000 + lag);
+    for text in [report.document.text(), report.document.page()] {
+        assert!(
+            (1..=15).all(|lag| text.contains(&format!("7,{lag:03}"))),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_end_of_an_error_bar_is_no_peak() {
+    let report = appended(&plan(TEXT, &[], 20), |is_old, _, seed| match seed {
+        5 if is_old => 10_000,
+        _ => seed,
+    });
+    let svg = report.read("differences-records_appended.svg");
+    assert!(
+        svg.contains("an error bar is off") && !svg.contains("peak"),
+        "{svg}"
+    );
 }

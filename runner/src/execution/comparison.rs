@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::execution::estimates::Pairs;
+use crate::execution::estimates::{Contrast, Difference, Pairs};
 use crate::{RunRecord, Statistic};
 
 /// One profile against the baseline, with one value of each varied key.
@@ -34,13 +34,14 @@ pub(super) fn serialize_metrics<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     let entries = metrics.iter().map(|(metric, pairs)| {
+        let difference = pairs.estimate(*metric, Contrast::Runs);
         let statistics = json!({
             "pairs": pairs.difference.count(),
-            "baseline_mean": pairs.baseline.mean(),
-            "profile_mean": pairs.profile.mean(),
+            "baseline_mean": pairs.from.mean(),
+            "profile_mean": pairs.to.mean(),
             "difference": pairs.difference.mean(),
-            "interval_95": pairs.interval(),
-            "result": pairs.direction().name(),
+            "interval_95": difference.interval,
+            "result": difference.direction.name(),
         });
         (metric.name(), statistics)
     });
@@ -51,6 +52,11 @@ impl ProfileComparison {
     /// Returns the pairs in which both runs have a value of `metric`. There may be none.
     pub fn metric(&self, metric: Statistic) -> Pairs {
         self.metrics.get(&metric).copied().unwrap_or_default()
+    }
+
+    /// Returns the profile's mean difference from the baseline.
+    pub fn difference(&self, metric: Statistic) -> Difference {
+        self.metric(metric).estimate(metric, Contrast::Runs)
     }
 
     /// Adds a pair of runs to each metric that has a value in both.

@@ -1,14 +1,19 @@
-//! Statistics over seeds: mean with a t interval, share with a Wilson interval, quantiles.
+//! Statistics over seeds: means, shares and paired differences with their intervals, and quantiles.
 //!
 //! A *share* is a fraction from 0 to 1. `hits` is the number of runs, out of `total`, in which an
 //! event occurred.
 
+#[cfg(test)]
+mod coverage;
+mod moments;
+mod pairs;
+
 use std::collections::BTreeMap;
 
+pub use moments::{Extreme, INTERVAL_SEEDS_MIN, Moments};
+pub use pairs::{CLEAR_PAIRS_MIN, Contrast, Difference, Direction, Pairs};
 use serde::Serialize;
-use statrs::distribution::{ContinuousCDF, StudentsT};
-
-use crate::Statistic;
+use statrs::distribution::{ContinuousCDF, Normal, StudentsT};
 
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -19,146 +24,12 @@ pub struct ConfidenceInterval {
     pub high: f64,
 }
 
-/// Mean, variance and extremes in constant memory (Welford's algorithm).
-///
-/// Each statistic is `None` until there are enough observations.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Moments {
-    count: u64,
-    mean: f64,
-    /// The sum of squared differences from the mean.
-    squares: f64,
-    min: f64,
-    max: f64,
-}
-
-impl Moments {
-    /// Adds an observation, which must be finite.
-    pub fn add(&mut self, value: f64) {
-        if self.count == 0 {
-            self.min = value;
-            self.max = value;
-        }
-        self.count += 1;
-        self.min = self.min.min(value);
-        self.max = self.max.max(value);
-
-        let from_mean = value - self.mean;
-        self.mean += from_mean / self.count as f64;
-        self.squares += from_mean * (value - self.mean);
-    }
-
-    /// The number of observations.
-    pub fn count(&self) -> u64 {
-        self.count
-    }
-
-    /// The arithmetic mean.
-    pub fn mean(&self) -> Option<f64> {
-        (self.count > 0).then_some(self.mean)
-    }
-
-    /// The smallest observation.
-    pub fn min(&self) -> Option<f64> {
-        (self.count > 0).then_some(self.min)
-    }
-
-    /// The largest observation.
-    pub fn max(&self) -> Option<f64> {
-        (self.count > 0).then_some(self.max)
-    }
-
-    /// The sample standard deviation, which divides by n − 1.
-    pub fn standard_deviation(&self) -> Option<f64> {
-        (self.count > 1).then(|| (self.squares / (self.count - 1) as f64).max(0.0).sqrt())
-    }
-
-    /// The 95 % interval of the mean: Wilson's for a share of runs, and otherwise Student's.
-    pub fn interval(&self, of: Statistic) -> Option<ConfidenceInterval> {
-        if of.is_share() {
-            wilson_interval((self.mean * self.count as f64).round() as u64, self.count)
-        } else {
-            // The interval of a rare count would reach below 0.
-            let floor = if self.min()? >= 0.0 { 0.0 } else { f64::MIN };
-            self.mean_interval().map(|interval| ConfidenceInterval {
-                low: interval.low.max(floor),
-                ..interval
-            })
-        }
-    }
-
-    /// Returns Student's 95 % interval of the mean; `None` with fewer than two observations.
-    fn mean_interval(&self) -> Option<ConfidenceInterval> {
-        let deviation = self.standard_deviation()?;
-        let half_width = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
-        Some(ConfidenceInterval {
-            low: self.mean - half_width,
-            high: self.mean + half_width,
-        })
-    }
-}
-
-/// The values of one metric in pairs of runs, in constant memory.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Pairs {
-    /// The values under the first profile.
-    pub baseline: Moments,
-    /// The values under the compared profile.
-    pub profile: Moments,
-    /// The profile's value minus the baseline's.
-    pub difference: Moments,
-}
-
-impl Pairs {
-    /// Adds a pair. Both values must be finite.
-    pub fn add(&mut self, baseline: f64, profile: f64) {
-        self.baseline.add(baseline);
-        self.profile.add(profile);
-        self.difference.add(profile - baseline);
-    }
-
-    /// Whether the values of any pair differ.
-    pub fn differ(&self) -> bool {
-        self.difference.min != 0.0 || self.difference.max != 0.0
-    }
-
-    /// The 95 % interval of the mean difference, as in a paired t-test; `None` with fewer than two pairs.
-    pub fn interval(&self) -> Option<ConfidenceInterval> {
-        self.difference.mean_interval()
-    }
-
-    /// Returns the side of 0 on which the interval lies.
-    pub fn direction(&self) -> BaselineComparison {
-        match self.interval() {
-            None => BaselineComparison::TooFewPairs,
-            Some(interval) if interval.high < 0.0 => BaselineComparison::Lower,
-            Some(interval) if interval.low > 0.0 => BaselineComparison::Higher,
-            Some(_) => BaselineComparison::Unclear,
-        }
-    }
-}
-
-/// How a metric under a profile compares with the baseline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum BaselineComparison {
-    /// The whole interval is below 0.
-    Lower,
-    /// The whole interval is above 0.
-    Higher,
-    /// The interval includes 0.
-    Unclear,
-    /// An interval needs two pairs.
-    TooFewPairs,
-}
-
-impl BaselineComparison {
-    /// Returns its words in all outputs.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Lower => "lower",
-            Self::Higher => "higher",
-            Self::Unclear => "no clear difference",
-            Self::TooFewPairs => "too few pairs",
+impl ConfidenceInterval {
+    /// Cuts off the values that the estimate cannot have.
+    fn within(self, min: f64, max: f64) -> Self {
+        ConfidenceInterval {
+            low: self.low.max(min),
+            high: self.high.min(max),
         }
     }
 }
@@ -169,44 +40,44 @@ const NORMAL_QUANTILE_975: f64 = 1.959_963_984_540_054;
 /// Above this many degrees of freedom, statrs is less exact than the first term of the Cornish–Fisher series.
 const STATRS_DEGREES_MAX: u64 = 1_000;
 
-/// The 97.5 % quantile of Student's t; `degrees` is at least 1. It is rounded to six decimals, so that
-/// every platform gets the same value.
-fn t_quantile_975(degrees: u64) -> f64 {
-    if degrees > STATRS_DEGREES_MAX {
-        let z = NORMAL_QUANTILE_975;
-        return z + (z * z * z + z) / (4.0 * degrees as f64);
-    }
-
-    let distribution =
-        StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
-    (distribution.inverse_cdf(0.975) * 1e6).round() / 1e6
+/// The quantile of Student's t with which `intervals` intervals all cover with 95 % confidence; `degrees` is at least 1.
+/// It is rounded to six decimals, so that every platform gets the same value.
+fn t_quantile(degrees: u64, intervals: f64) -> f64 {
+    let share = 1.0 - 0.025 / intervals;
+    let quantile = if degrees > STATRS_DEGREES_MAX {
+        let z = Normal::standard().inverse_cdf(share);
+        z + (z * z * z + z) / (4.0 * degrees as f64)
+    } else {
+        let distribution =
+            StudentsT::new(0.0, 1.0, degrees as f64).expect("the degrees of freedom are above 0");
+        distribution.inverse_cdf(share)
+    };
+    (quantile * 1e6).round() / 1e6
 }
 
-/// Wilson's 95 % interval for a share of `hits` in `total`; `None` if `total` is 0.
-pub fn wilson_interval(hits: u64, total: u64) -> Option<ConfidenceInterval> {
-    if total == 0 {
-        return None;
-    }
+/// The lowest expected number of hits that is likely to give 0, 1, 2 and 3 hits: the one-sided 95 % Poisson bound.
+const EXPECTED_HITS_MIN: [f64; 4] = [0.0, 0.051_293, 0.355_362, 0.817_691];
 
+/// Wilson's 95 % interval for a share of `hits` in `total`; `None` if `total` is 0.
+///
+/// Wilson's lower end is too high for up to three hits, and the upper end too low for up to three misses.
+/// The Poisson bound replaces them there, as Brown, Cai and DasGupta propose.
+pub fn wilson_interval(hits: u64, total: u64) -> Option<ConfidenceInterval> {
     let n = total as f64;
     let z = NORMAL_QUANTILE_975;
-    let share = hits as f64 / n;
-    let scale = 1.0 + z * z / n;
-    let middle = (share + z * z / (2.0 * n)) / scale;
-    let half_width = z / scale * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
-
-    // With no hits or only hits, the bound is exactly 0 or 1. Avoid rounding errors there.
-    let low = if hits == 0 {
-        0.0
-    } else {
-        (middle - half_width).max(0.0)
+    let lower_end = |hits: u64| {
+        let share = hits as f64 / n;
+        let margin = z * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
+        let wilson = (share + z * z / (2.0 * n) - margin) / (1.0 + z * z / n);
+        match EXPECTED_HITS_MIN.get(hits as usize) {
+            Some(expected) => wilson.clamp(0.0, expected / n),
+            None => wilson,
+        }
     };
-    let high = if hits == total {
-        1.0
-    } else {
-        (middle + half_width).min(1.0)
-    };
-    Some(ConfidenceInterval { low, high })
+    (total > 0).then(|| ConfidenceInterval {
+        low: lower_end(hits),
+        high: 1.0 - lower_end(total - hits),
+    })
 }
 
 /// Up to this many distinct values are counted exactly.
@@ -312,40 +183,13 @@ mod tests {
     }
 
     #[test]
-    fn moments_of_a_small_sample() {
-        let mut seen = Moments::default();
-        assert_eq!(
-            (seen.mean(), seen.min(), seen.mean_interval()),
-            (None, None, None)
-        );
-        for value in [2.0, 4.0, 4.0, 4.0, 5.0, 5.0, 7.0, 9.0] {
-            seen.add(value);
-        }
-        assert_eq!(
-            (seen.mean(), seen.min(), seen.max()),
-            (Some(5.0), Some(2.0), Some(9.0))
-        );
-        close(seen.standard_deviation().unwrap(), 2.138_089_935, 1e-9);
-        // scipy.stats.t.interval(0.95, 7, loc=5, scale=2.13809/sqrt(8))
-        let interval = seen.mean_interval().unwrap();
-        close(interval.low, 3.212_51, 1e-4);
-        close(interval.high, 6.787_49, 1e-4);
-    }
-
-    #[test]
-    fn a_single_observation_has_no_interval() {
-        let mut seen = Moments::default();
-        seen.add(3.0);
-        assert_eq!((seen.mean(), seen.mean_interval()), (Some(3.0), None));
-    }
-
-    #[test]
     fn t_converges_to_the_normal_distribution() {
-        close(t_quantile_975(1), 12.7062, 1e-4);
-        close(t_quantile_975(31), 2.039_513, 1e-4);
-        close(t_quantile_975(99), 1.984_217, 1e-6);
-        close(t_quantile_975(1_000), 1.962_339, 1e-5);
-        close(t_quantile_975(1_000_000), 1.959_966, 1e-5);
+        close(t_quantile(1, 1.0), 12.7062, 1e-4);
+        close(t_quantile(31, 1.0), 2.039_513, 1e-4);
+        close(t_quantile(99, 1.0), 1.984_217, 1e-6);
+        close(t_quantile(10, 5.0), 3.169_273, 1e-5);
+        close(t_quantile(1_000, 1.0), 1.962_339, 1e-5);
+        close(t_quantile(1_000_000, 1.0), 1.959_966, 1e-5);
     }
 
     #[test]

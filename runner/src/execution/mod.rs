@@ -5,6 +5,7 @@ mod command_kind;
 pub(crate) mod comparison;
 pub(crate) mod control;
 pub(crate) mod digest;
+pub(crate) mod effects;
 pub mod estimates;
 pub(crate) mod evaluate;
 pub mod folder;

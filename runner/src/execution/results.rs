@@ -12,12 +12,14 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Expectation, RULE_TRIAL, UnusedSetting};
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::Prominence;
+use itertools::Itertools;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
 pub use self::formulas::FormulaResult;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::digest::{FailedRuns, RunDigest};
+use crate::execution::effects::{self, Effect, RANKED_KEYS_MIN};
 use crate::execution::estimates::{Moments, Quantiles};
 use crate::execution::evaluate::of_expectation;
 use crate::execution::fuzz_results::FuzzFindings;
@@ -48,6 +50,9 @@ pub struct PlanResults {
     /// In a sweep: each further profile against the first, in the order of the cells.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub differences: Vec<ProfileComparison>,
+    /// In a sweep of three or more keys: the effects of the keys, by profile, metric and kind, and then the largest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub effects: Vec<Effect>,
     /// The checks of each cell, and then those of the whole command.
     /// They alone decide the [`outcome`](Self::outcome).
     #[serde(skip)]
@@ -368,6 +373,7 @@ impl PlanResults {
             runs_finished: 0,
             cells: Vec::new(),
             differences: Vec::new(),
+            effects: Vec::new(),
             checks: Vec::new(),
             not_validated: BTreeSet::new(),
             not_simulated: BTreeSet::new(),
@@ -618,6 +624,31 @@ impl PlanResults {
                     worst
                 }
             })
+    }
+
+    /// Fills [`effects`](Self::effects) from the finished runs, for the metrics that were asked for or that vary.
+    ///
+    /// # Errors
+    /// If a part cannot be read.
+    pub fn rank_keys(&mut self, parts: &Parts<'_>) -> Result<(), RunError> {
+        if self.plan.axes.len() < RANKED_KEYS_MIN {
+            return Ok(());
+        }
+
+        let varying = Statistic::all().filter(|&metric| {
+            let values = self.cells.iter().map(|cell| cell.metric(metric));
+            let extremes = values.flat_map(|values| [values.min(), values.max()]);
+            !extremes.flatten().all_equal()
+        });
+        let metrics = self.plan.asked_metrics().into_iter().chain(varying);
+        let metrics = metrics.unique().collect_vec();
+
+        for profile in 0..self.plan.profiles.len() {
+            let mean = |cell, metric| self.cell(cell)?.metric(metric).mean();
+            let effects = effects::estimate(parts, &self.plan, profile, &metrics, mean)?;
+            self.effects.extend(effects);
+        }
+        Ok(())
     }
 
     /// Fills [`differences`](Self::differences) from the finished pairs. It holds two parts in memory at a time.

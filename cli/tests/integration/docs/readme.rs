@@ -319,11 +319,21 @@ fn the_guide_to_ci_works() {
 
 #[test]
 #[ignore = "slow: .ci/run"]
-fn the_guides_to_sweeps_and_searches_work() {
-    for guide in ["sweep", "worst", "fuzzing", "own-formula"] {
-        // The test of the formula below runs the whole map.
-        PageRunner::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
-            .follow(&format!("docs/guides/{guide}.md"));
+fn the_guide_to_sweeps_works() {
+    // The test of the formula below runs the whole map.
+    let mut runner = PageRunner::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")]);
+    runner.follow("docs/guides/sweep.md");
+    runner.assert_drew(
+        "ranked/effects-under_replicated_ms.svg",
+        "docs/guides/effects.svg",
+    );
+}
+
+#[test]
+#[ignore = "slow: .ci/run"]
+fn the_guides_to_searches_and_formulas_work() {
+    for guide in ["worst", "fuzzing", "own-formula"] {
+        PageRunner::new(&[]).follow(&format!("docs/guides/{guide}.md"));
     }
 }
 

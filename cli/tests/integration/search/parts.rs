@@ -286,8 +286,15 @@ fn the_statistics_of_a_cell_are_those_of_its_runs() {
         assert_close("p05", values[0] + (values[1] - values[0]) * 0.95);
         assert_close("p50", (values[9] + values[10]) / 2.0);
         assert_close("max", values[19]);
-        assert_close("interval_high", mean + 2.093_024 * deviation / 20f64.sqrt());
-        varying += usize::from(deviation > 1.0);
+        // An interval contains Student's, and equal values have none.
+        if let Ok(high) = cell["interval_high"].parse::<f64>() {
+            let students = mean + 2.093_024 * deviation / 20f64.sqrt();
+            assert!(
+                values[0] < values[19] && high >= students * (1.0 - 1e-6),
+                "{cell:?}"
+            );
+            varying += usize::from(deviation > 1.0);
+        }
     }
     assert!(varying >= 10, "{varying}");
 }

@@ -64,3 +64,27 @@ fn the_result_is_one_json_document() {
         [1.0, 0.0]
     );
 }
+
+/// The expected effects are the means and Student's margins of `summary.csv`, with one observation for each seed.
+#[test]
+#[ignore = "slow: .ci/run"]
+fn five_keys_are_ranked_by_their_effects() {
+    let lab = Lab::new();
+    lab.write("paper.toml", include_str!("../../results/paper.toml"));
+    let command = "isrlab sweep paper.toml --profile pre-4485 --allow stays-in-isr --seeds 8 --plot under_replicated_ms \
+        --vary producer.p.arrivals.rate=130/s,170/s --vary link.follower.latency=13ms,17ms \
+        --vary replica.lag.time.max.ms=8s,12s --vary replica.fetch.wait.max.ms=100ms,500ms \
+        --vary replica.fetch.min.bytes=1,500 --format json --out o";
+    let json = lab.run_line(command).code(0).json();
+
+    let text = unwrapped(json["text"].as_str().unwrap());
+    for part in [
+        "13ms 17ms +9.6 ± 4.7 s higher producer.p.arrivals.rate 130/s 170/s +9.2 ± 4.4 s higher",
+        "replica.fetch.wait.max.ms 100ms 500ms 0 no effect",
+        "Strong interaction: changing producer.p.arrivals.rate",
+    ] {
+        assert!(text.contains(part), "{text}");
+    }
+    assert_eq!(json["effects"][0]["key"], "link.follower.latency");
+    assert_eq!(lab.rows("o/effects.csv")[0]["key"], "link.follower.latency");
+}

@@ -24,17 +24,15 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
     let lab = lab();
     let keys = "--vary rule.fast=1s,2s,4s --vary fault.gc.for=1500ms,3s,6s";
     let got = lab
-        .run_line(&format!("{GRAY} {keys} --duration 60s --seeds 4 --out o"))
+        .run_line(&format!("{GRAY} {keys} --duration 60s --seeds 5 --out o"))
         .code(0)
         .out_has("! the run was cut short under kafka-4.4+isr-only")
         .out_has("rule.fast=1s, fault.gc.for=1500ms and seed 2")
-        .out_has("12 combinations, 4 seeds each (kafka-4.4 ignores rule.fast, so it runs once for all values)")
+        .out_has("12 combinations, 5 seeds each (kafka-4.4 ignores rule.fast, so it runs once for all values)")
         .out_has("profile rule.fast 1.5 s")
-        .out_has("kafka-4.4 any ! 6.0 ± 1.2 s")
-        .out_has("1 s ! 307 ms (true mean < 1,286 ms)")
-        .out_has("Clear differences from kafka-4.4, paired by seed: 6 of 9");
+        .out_has("Clear differences from kafka-4.4, the largest first");
     assert!(!got.out.contains('?'), "{}", got.out);
-    assert_eq!(lab.rows("o/summary.csv").len(), 48);
+    assert_eq!(lab.rows("o/summary.csv").len(), 60);
     let tally = "lower in 6, no clear difference in 3 of 9 combinations";
     assert!(lab.read("o/report.html").contains(tally));
 }

@@ -9,8 +9,8 @@ fn a_loss_is_shown_even_if_it_is_equal_in_all_cells() {
     let command = "isrlab sweep acks-one-loses --vary sample.every=100ms,200ms --plot fetches --profile kafka-2.8 --profile kafka-4.4 \
                    --set producer.careless.rate=100/s --set producer.careful.rate=1/s --no-files";
     let got = lab.run_line(command).code(0).out_has("records were lost");
-    assert_eq!(got.out.matches("with loss").count(), 4, "{}", got.shown());
-    got.out_has("fetches");
+    got.out_has("records lost (records_lost):")
+        .out_has("fetches");
     let json = lab
         .run_line(&format!("{command} --format json"))
         .code(0)

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_runner::estimates::wilson_interval;
-use isrlab_runner::{CellResult, Outcome, PlanResults};
+use isrlab_runner::{CellResult, CheckTotal, Outcome, PlanResults, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
@@ -83,23 +83,64 @@ impl CellMarks {
         }
     }
 
-    /// Explains each mark that a grid has.
+    /// Returns the marks of the expectations on a metric, by cell, if they say all about which cells pass.
+    /// Only such marks may stand beside its values. Another mark would blame the metric for something else.
+    pub(super) fn of_metric(
+        &self,
+        results: &PlanResults,
+        metric: Statistic,
+    ) -> Option<BTreeMap<usize, Mark>> {
+        let mut marks = BTreeMap::new();
+        for total in &results.checks {
+            let Some(cell) = total.cell else {
+                continue;
+            };
+            let is_own = is_limit_on(results, total, metric);
+            match Mark::from(total.outcome) {
+                Mark::Failed if is_own => {
+                    marks.insert(cell, Mark::Failed);
+                }
+                Mark::Ok if is_own => {
+                    marks.entry(cell).or_insert(Mark::Ok);
+                }
+                _ => {}
+            }
+        }
+
+        let says_all = self
+            .outcomes
+            .iter()
+            .all(|(cell, outcome)| outcome.is_pass() || marks.get(cell) == Some(&Mark::Failed));
+        (says_all && !marks.is_empty()).then_some(marks)
+    }
+
+    /// Returns the mark of a cell that failed, or that was not fully tested.
+    pub(super) fn problem(&self, cell: &CellResult) -> Option<Mark> {
+        let outcome = *self.outcomes.get(&cell.cell)?;
+        (!outcome.is_pass()).then(|| outcome.into())
+    }
+
+    /// Whether some cell has this mark.
+    pub(super) fn has(&self, mark: Mark) -> bool {
+        let mut outcomes = self.outcomes.values();
+        outcomes.any(|&outcome| Mark::from(outcome) == mark)
+    }
+
+    /// Explains the marks of [`Self::of_metric`].
     pub(super) fn legend(&self, seeds: u64) -> String {
         let (all, some) = match seeds {
             1 => ("the run ".to_owned(), "the run "),
             _ => (format!("all {} seeds ", count(seeds)), "some seeds "),
         };
+        let has_pass = self.has(Mark::Ok) || self.has(Mark::Warning);
         let meanings = [
-            (Mark::Ok, format!("{all}passed")),
-            (Mark::Warning, "a warning below applies".to_owned()),
-            (Mark::Inconclusive, "the result is incomplete".to_owned()),
-            (Mark::Failed, format!("{some}failed")),
+            has_pass.then(|| (Mark::Ok, format!("{all}passed"))),
+            self.has(Mark::Failed)
+                .then(|| (Mark::Failed, format!("{some}failed"))),
         ];
-        let marks = self.outcomes.values().map(|&outcome| Mark::from(outcome));
-        let marks = marks.collect_vec();
         meanings
             .into_iter()
-            .filter(|(mark, _)| marks.contains(mark))
+            .flatten()
             .map(|(mark, meaning)| format!("{} means that {meaning}.", mark.symbol()))
             .join(" ")
     }
@@ -123,6 +164,26 @@ impl CellMarks {
             count(seeds)
         ))
     }
+}
+
+/// Whether a check is an expectation on a metric. If it has failed, that metric must be the reason.
+fn is_limit_on(results: &PlanResults, total: &CheckTotal, metric: Statistic) -> bool {
+    let mut expectations = results.plan.scenario.expectations().iter();
+    let index = total.check.id.expectation();
+    let Some(expectation) = expectations.find(|expectation| Some(expectation.index()) == index)
+    else {
+        return false;
+    };
+
+    let limited = expectation
+        .metrics()
+        .into_iter()
+        .map(|limited| Statistic::from(limited.id));
+    let limited = limited.unique().collect_vec();
+    let measurement = total.check.measurement.as_ref();
+    let is_reason = limited.len() == 1
+        || measurement.is_some_and(|measurement| measurement.quantity == metric.name());
+    limited.contains(&metric) && (is_reason || !total.outcome.is_failure())
 }
 
 /// Whether any run of the cell lost acknowledged records.

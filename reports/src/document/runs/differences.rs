@@ -1,27 +1,39 @@
 //! The paired differences between the first profile of a sweep and the others.
 //!
 //! The first profile is the *baseline*. A *pair* is two runs with the same seed and settings: one under the baseline,
-//! and one under another profile. A difference is *clear* if its 95 % interval excludes 0.
+//! and one under another profile. By default the terminal has only the differences that are clear and large enough to
+//! matter; see [`Direction`].
 
-use isrlab_runner::estimates::BaselineComparison;
+use isrlab_runner::estimates::{CLEAR_PAIRS_MIN, Difference, Direction};
 use isrlab_runner::{MAIN_METRICS, PlanResults, ProfileComparison, Statistic};
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use crate::document::{Block, Section, TableBuilder, TableCell};
 use crate::grid::Grid;
 use crate::group::grouped;
-use crate::human::{count, counted};
+use crate::human::{count, counted, plural};
 use crate::wording;
 
-/// The maximum number of rows in the table.
+/// The maximum number of rows by default, and with `--verbose`.
+const BRIEF_ROWS_MAX: usize = 20;
 const ROWS_MAX: usize = 200;
+
+/// One metric in one comparison.
+#[derive(Clone, Copy)]
+struct Row<'a> {
+    metric: Statistic,
+    comparison: &'a ProfileComparison,
+    difference: Difference,
+    /// The number of further combinations with a smaller difference in the same direction, which the row stands for.
+    more: usize,
+}
 
 /// Builds the section. It is empty with one profile.
 pub(super) fn section(grid: &Grid<'_>) -> Section {
     Section::new("differences", "Differences", blocks(grid)).without_title_in_text()
 }
 
-/// Returns the differences for `--verbose` and their number, or a note that says why there are none.
+/// Returns the differences that matter, or a note that says why there are none.
 fn blocks(grid: &Grid<'_>) -> Vec<Block> {
     let PlanResults {
         plan, differences, ..
@@ -29,50 +41,89 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
     let Some(ProfileComparison { baseline, .. }) = differences.first() else {
         return Vec::new();
     };
-    if plan.seeds.count == 1 {
-        return vec![Block::Note(format!(
-            "One seed cannot show a clear difference from {baseline}; raise --seeds."
-        ))];
-    }
-    let metrics = metrics(grid);
-    if metrics.is_empty() {
-        return vec![Block::Note(format!(
-            "The main metrics show no clear difference from {baseline}. differences.csv has all metrics."
-        ))];
-    }
 
-    let mut details = vec![Block::Note(format!(
-        "Mean difference from the baseline {baseline}, paired by seed, with its 95 % interval:"
-    ))];
-    let rows = metrics.len() * differences.len();
-    if grid.keys.is_empty() || rows <= ROWS_MAX {
-        details.push(table(grid, &metrics));
-    }
-    if !grid.keys.is_empty() {
-        details.extend(
-            metrics
-                .iter()
-                .flat_map(|&metric| tallies(differences, metric)),
-        );
-    }
-    details.push(Block::note(
-        "differences.csv has all metrics and combinations.",
-    ));
+    let rows = rows(differences, &metrics(grid));
+    let with = |is_wanted: fn(Direction) -> bool| {
+        let wanted = rows
+            .iter()
+            .filter(|row| is_wanted(row.difference.direction));
+        wanted.copied().collect_vec()
+    };
+    let clear = with(Direction::matters);
+    let negligible = with(|direction| direction == Direction::Negligible);
+    let mut unclear = with(|direction| direction >= Direction::Unclear);
+    unclear.retain(|row| row.difference.pairs.differ());
 
-    let pairs = metrics.iter().cartesian_product(differences);
-    let directions = pairs.map(|(&metric, comparison)| comparison.metric(metric).direction());
-    let clear = directions.filter(|direction| {
-        matches!(
-            direction,
-            BaselineComparison::Lower | BaselineComparison::Higher
+    let heading = if plan.seeds.count < CLEAR_PAIRS_MIN {
+        format!("A clear difference from {baseline} needs {CLEAR_PAIRS_MIN} seeds; raise --seeds.")
+    } else if clear.is_empty() {
+        format!("The main metrics show no clear difference from {baseline}.")
+    } else {
+        format!(
+            "Clear differences from {baseline}, the largest first (means paired by seed, with 95 % intervals):"
         )
+    };
+    let brief = table(grid, largest_of_each(&clear), BRIEF_ROWS_MAX);
+
+    let mut details = table(grid, clear, ROWS_MAX);
+    if !unclear.is_empty() {
+        details.push(Block::note("Differences that chance can explain:"));
+        details.extend(table(grid, unclear, ROWS_MAX));
+    }
+    if !grid.keys.is_empty() && plan.seeds.count >= CLEAR_PAIRS_MIN {
+        details.extend(tallies(&rows));
+    }
+
+    let mut blocks = vec![Block::Note(heading)];
+    blocks.extend(brief.into_iter().map(Block::brief));
+    blocks.push(Block::verbose(details));
+    if !negligible.is_empty() {
+        let some = plural(negligible.len(), "difference is", "differences are");
+        blocks.push(Block::Note(format!(
+            "{some} too small to matter. differences.csv has all metrics."
+        )));
+    }
+    blocks
+}
+
+/// Keeps the first row of each metric, profile and direction, in place of those of the other combinations.
+fn largest_of_each<'a>(rows: &[Row<'a>]) -> Vec<Row<'a>> {
+    let by_subject = rows.iter().map(|&row| {
+        let subject = (
+            row.metric,
+            &row.comparison.profile,
+            row.difference.direction,
+        );
+        (subject, row)
     });
-    let brief = Block::Note(format!(
-        "Clear differences from {baseline}, paired by seed: {} of {}. --verbose lists them.",
-        count(clear.count()),
-        count(rows)
-    ));
-    vec![Block::brief(brief), Block::verbose(details)]
+    let largest = grouped(by_subject).into_iter().map(|(_, alike)| Row {
+        more: alike.len() - 1,
+        ..alike[0]
+    });
+    largest.collect()
+}
+
+/// Returns each metric in each comparison, the largest difference first.
+///
+/// A time is neither larger nor smaller than a count, so each unit has its own rows, in the order of `metrics`.
+fn rows<'a>(differences: &'a [ProfileComparison], metrics: &[Statistic]) -> Vec<Row<'a>> {
+    let all = metrics.iter().cartesian_product(differences);
+    let all = all.map(|(&metric, comparison)| Row {
+        metric,
+        comparison,
+        difference: comparison.difference(metric),
+        more: 0,
+    });
+
+    // A metric without a clear difference must not bring its unit to the top.
+    let all = all.sorted_by_key(|row| !row.difference.direction.matters());
+    let by_unit = grouped(all.map(|row| (wording::unit(row.metric), row)));
+    let largest_first =
+        |one: &Row<'_>, other: &Row<'_>| other.difference.size().total_cmp(&one.difference.size());
+    by_unit
+        .into_iter()
+        .flat_map(|(_, rows)| rows.into_iter().sorted_by(largest_first))
+        .collect()
 }
 
 /// Returns the metrics of `--plot`, and then the main ones that differ in some pair.
@@ -95,58 +146,62 @@ fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
     metrics.into_iter().unique().collect()
 }
 
-/// Tabulates each metric in each comparison.
-fn table(grid: &Grid<'_>, metrics: &[Statistic]) -> Block {
-    let PlanResults {
-        plan, differences, ..
-    } = grid.results;
-    let rows = metrics.iter().cartesian_product(differences);
-    let rows = rows.map(|(&metric, comparison)| (metric, comparison));
-    let lacks_pairs = rows.clone().any(|(metric, comparison)| {
-        comparison.metric(metric).difference.count() < plan.seeds.count
-    });
+/// Tabulates up to `rows_max` differences.
+fn table(grid: &Grid<'_>, rows: Vec<Row<'_>>, rows_max: usize) -> Vec<Block> {
+    let plan = &grid.results.plan;
+    let omitted = rows.len().saturating_sub(rows_max);
+    let pairs = |row: &Row<'_>| row.difference.pairs.difference.count();
+    let lacks_pairs = rows.iter().any(|row| pairs(row) < plan.seeds.count);
 
-    let mut table = TableBuilder::new("Differences", rows);
-    table.text("metric", |&(metric, _)| wording::label(metric));
-    let has_several_besides_baseline = plan.profiles.len() > 2;
-    if grid.keys.is_empty() || has_several_besides_baseline {
-        table.text("profile", |(_, comparison)| comparison.profile.clone());
+    let mut table = TableBuilder::new("Differences", rows.into_iter().take(rows_max));
+    table.text("metric", |row| wording::label(row.metric));
+    if grid.keys.is_empty() || plan.profiles.len() > 2 {
+        table.text("profile", |row| row.comparison.profile.clone());
     }
-    for (position, key) in grid.keys.iter().enumerate() {
-        table.text(&key.title, |(_, comparison)| {
-            let (_, value) = plan.point(comparison.cell)[position];
-            key.values[value].clone()
+    table
+        .number("baseline", |row| {
+            let mean = row.difference.pairs.from.mean();
+            TableCell::number(mean, |mean| wording::measured(row.metric, mean))
+        })
+        .help("The mean under the first profile")
+        .number("difference", |row| {
+            let mean = row.difference.pairs.difference.mean();
+            TableCell::number(mean, |_| wording::difference(row.metric, &row.difference))
         });
-    }
     if lacks_pairs {
         table
-            .number("pairs", |&(metric, comparison)| {
-                TableCell::count(comparison.metric(metric).difference.count())
-            })
+            .number("pairs", |row| TableCell::count(pairs(row)))
             .help("Seeds with which both profiles have a value");
     }
 
-    table
-        .number("difference", |&(metric, comparison)| {
-            let pairs = comparison.metric(metric);
-            TableCell::number(pairs.difference.mean(), |mean| {
-                wording::difference(metric, mean, pairs.interval())
-            })
-        })
-        .text("result", |&(metric, comparison)| {
-            comparison.metric(metric).direction().name()
-        })
-        .build()
+    if !grid.keys.is_empty() {
+        table.text("combination", |row| {
+            let settings = plan.point(row.comparison.cell).into_iter();
+            let mut settings = settings
+                .map(|(axis, value)| format!("{}={}", axis.key(), axis.values()[value].text()));
+            match row.more {
+                0 => settings.join(", "),
+                more => format!("{} (and {} more)", settings.join(", "), count(more)),
+            }
+        });
+    }
+
+    let more = counted(omitted, "more difference");
+    let note = (omitted > 0).then(|| Block::Note(format!("The table leaves out {more}.")));
+    chain!([table.build()], note).collect()
 }
 
-/// Counts the combinations with each result, in one sentence for each profile.
-fn tallies(differences: &[ProfileComparison], metric: Statistic) -> Vec<Block> {
-    let directions = differences
-        .iter()
-        .map(|comparison| (&comparison.profile, comparison.metric(metric).direction()));
+/// Counts the combinations with each result, in one sentence for each metric and profile.
+fn tallies(rows: &[Row<'_>]) -> Vec<Block> {
+    let directions = rows.iter().map(|row| {
+        (
+            (row.metric, &row.comparison.profile),
+            row.difference.direction,
+        )
+    });
     let sentences = grouped(directions)
         .into_iter()
-        .map(|(profile, directions)| {
+        .map(|((metric, profile), directions)| {
             let label = wording::label(metric);
             let total = counted(directions.len(), "combination");
             let counts = directions.into_iter().sorted().dedup_with_count();

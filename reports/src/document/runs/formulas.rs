@@ -1,11 +1,12 @@
 //! Compares the formulas for a lag over several seeds or combinations. `lag.rs` has the table of a single run.
 
+use isrlab_runner::estimates::{Contrast, INTERVAL_SEEDS_MIN};
 use isrlab_runner::{CellResult, FormulaResult, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Section, TableBuilder, TableCell};
-use crate::grid::{Grid, formulas};
+use crate::grid::{Estimate, Grid, formulas};
 use crate::human::{capitalized, counted};
 use crate::wording;
 
@@ -48,7 +49,7 @@ fn heading(grid: &Grid<'_>, id: MetricId) -> Block {
     let plan = &grid.results.plan;
     let mut text = capitalized(&formulas::label(plan, id));
     text += &grid.over_seeds(id.into(), false);
-    if plan.seeds.count > 1 {
+    if plan.seeds.count >= INTERVAL_SEEDS_MIN {
         text += " with its 95 % interval";
     }
     Block::Note(text + ":")
@@ -69,17 +70,16 @@ fn table(grid: &Grid<'_>, rows: &[Row<'_>], metric: Statistic) -> Block {
 
     table.text("formula", |(_, formula)| formula.name.clone());
     table.number(wording::label(metric), |(cell, formula)| {
-        let mean = formulas::mean(formula, metric);
-        let runs = formula
-            .metrics
-            .get(&metric)
-            .map_or(0, |values| values.count());
+        let values = formula.metrics.get(&metric).copied().unwrap_or_default();
+        let runs = values.count();
         let partly = (1..cell.runs)
             .contains(&runs)
             .then(|| format!("in {runs} of {} runs", cell.runs));
         TableCell {
-            value: mean.value,
-            ..chain!([mean.text(metric)], partly).join(" ").into()
+            value: values.mean(),
+            ..chain!([Estimate::mean_text(values, metric)], partly)
+                .join(" ")
+                .into()
         }
     });
 
@@ -95,25 +95,18 @@ fn table(grid: &Grid<'_>, rows: &[Row<'_>], metric: Statistic) -> Block {
     table.number(&title, |(_, formula)| {
         let pairs = formula.differences.get(&metric);
         pairs.map_or_else(TableCell::default, |pairs| {
-            TableCell::number(pairs.difference.mean(), |mean| {
-                if pairs.difference.count() > 1 {
-                    return wording::difference(metric, mean, pairs.interval());
-                }
-                let sign = if mean > 0.0 {
-                    "+"
-                } else if mean < 0.0 {
-                    "-"
-                } else {
-                    ""
-                };
-                sign.to_owned() + &wording::measured(metric, mean.abs())
+            let difference = pairs.estimate(metric, Contrast::Runs);
+            TableCell::number(pairs.difference.mean(), |_| {
+                wording::difference(metric, &difference)
             })
         })
     });
     if plan.seeds.count > 1 {
         table.text("result", |(_, formula)| {
             let pairs = formula.differences.get(&metric);
-            pairs.map_or("", |pairs| pairs.direction().name())
+            pairs.map_or("", |pairs| {
+                pairs.estimate(metric, Contrast::Runs).direction.name()
+            })
         });
     }
     table.build()

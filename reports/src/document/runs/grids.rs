@@ -1,8 +1,8 @@
 //! The table of a sweep with varied keys.
 //!
 //! A *cell* is one profile with one value of each varied key, over all seeds. The output calls it a combination.
-//! With one key and one profile, each cell is a row. Otherwise each metric has a *grid*, in which the last key runs
-//! across, and the profiles and the other keys run down:
+//! With one key and one profile, each cell is a row. With three or more keys, a [ranking](super::ranking) replaces the
+//! cells. Otherwise each metric has a *grid*, in which the last key runs across, and the profiles and the other key run down:
 //!
 //! ```text
 //!       broker.session.timeout.ms
@@ -11,22 +11,24 @@
 //! all   ✓ 6.71 s  ✗ 19.20 s, 7 failed
 //! ```
 
+use std::collections::BTreeMap;
+
 use isrlab_runner::{CellResult, CheckId, CheckKind, MAIN_METRICS, PlanResults, Statistic, Status};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use super::cells::{CellMarks, has_loss};
 use super::metrics::{cell_rows, value_cell};
-use super::subjects;
-use crate::document::{Block, Section, TableBuilder, TableCell};
-use crate::grid::{ByPoint, Estimate, Grid};
+use super::{ranking, subjects};
+use crate::document::text::Verbosity;
+use crate::document::{Block, Mark, Section, TableBuilder, TableCell};
+use crate::grid::{ByPoint, Grid};
+use crate::group::spread;
 use crate::human::{count, counted, listed};
 use crate::wording;
 
-/// The maximum number of rows for each group of profiles. The CSV files have the others.
-const ROWS_MAX: usize = 40;
-/// The maximum number of values of the last key that get a column.
-const COLUMNS_MAX: usize = 12;
+/// The maximum number of values of a key that get a row or a column. Of more, evenly spaced ones are shown.
+const VALUES_MAX: usize = 100;
 /// A grid with more columns has no room for intervals.
 const INTERVAL_COLUMNS_MAX: usize = 5;
 
@@ -45,17 +47,26 @@ pub(crate) fn section(grid: &Grid<'_>) -> Section {
         main.truncate(1);
     }
 
-    let layout = |metrics: &[Statistic]| {
-        if is_list {
+    let layout = |metrics: &[Statistic], detail| {
+        if grid.is_ranked() {
+            ranking::blocks(grid, metrics, &marks, detail)
+        } else if is_list {
             list(grid, metrics)
         } else {
-            grids(grid, metrics, &marks)
+            grids(grid, metrics, &marks, detail)
         }
     };
-    let brief = layout(&main).into_iter().map(Block::brief);
+    let brief = layout(&main, Verbosity::Brief)
+        .into_iter()
+        .map(Block::brief);
+    let verbose = Block::verbose(layout(&all, Verbosity::Verbose));
     let notes = remarks(grid, &marks).into_iter().map(Block::Note);
-    let blocks = chain!(brief, [Block::verbose(layout(&all))], notes);
-    Section::new("grids", "Combinations", blocks)
+    let title = if grid.is_ranked() {
+        "Effects of the keys"
+    } else {
+        "Combinations"
+    };
+    Section::new("grids", title, chain!(brief, [verbose], notes))
 }
 
 /// Returns the metrics of `--plot`, or else those that the user's checks limit, or else `all`.
@@ -121,10 +132,11 @@ fn list(grid: &Grid<'_>, metrics: &[Statistic]) -> Vec<Block> {
     let metrics = chain!(lost, metrics.iter().copied(), harms);
     let metrics = metrics.unique().collect_vec();
 
-    let mut table = TableBuilder::new("Combinations", cells.iter().copied().take(ROWS_MAX));
+    let (cells, omitted) = spread(cells, VALUES_MAX);
+    let mut table = TableBuilder::new("Combinations", cells);
     table.text(&key.title, |cell| key.values[cell.cell].clone());
     let mut blocks = cell_rows(grid, table, &metrics);
-    blocks.extend(omitted_note(cells.len().saturating_sub(ROWS_MAX)));
+    blocks.extend(omitted_note(omitted));
     blocks.extend(subjects::note(results, &metrics));
     blocks.extend(
         metrics
@@ -151,26 +163,52 @@ fn missing_values_note(grid: &Grid<'_>, metric: Statistic) -> Option<Block> {
     })
 }
 
-/// Returns a grid for each metric, and the legend of their marks.
-fn grids(grid: &Grid<'_>, metrics: &[Statistic], marks: &CellMarks) -> Vec<Block> {
-    let mut blocks = Vec::new();
-    for &metric in metrics {
-        if !blocks.is_empty() {
-            blocks.push(Block::terminal_only("\n".into()));
+/// Returns a grid for each metric. The outcomes get a grid of their own, unless the marks beside some values show them.
+fn grids(
+    grid: &Grid<'_>,
+    metrics: &[Statistic],
+    marks: &CellMarks,
+    verbosity: Verbosity,
+) -> Vec<Block> {
+    let results = grid.results;
+    let is_lost = results.cells.iter().any(has_loss);
+    let lost = is_lost.then_some(MetricId::RecordsLost.into());
+
+    let mut parts = Vec::new();
+    let mut has_marked_values = false;
+    for metric in chain!(metrics.iter().copied(), lost).unique() {
+        let own_marks = marks.of_metric(results, metric);
+        let mut blocks = values(grid, metric, own_marks.as_ref());
+        if own_marks.is_some() && !has_marked_values {
+            has_marked_values = true;
+            blocks.push(Block::Note(marks.legend(results.plan.seeds.count)));
         }
-        blocks.extend(values(grid, metric, marks));
+        parts.push(blocks);
     }
-    blocks.push(Block::Note(marks.legend(grid.results.plan.seeds.count)));
-    blocks.retain(|block| !block.is_empty());
-    blocks
+
+    // Each warning has an entry among the checks, so only `--verbose` locates them.
+    let has_problem = results
+        .cells
+        .iter()
+        .any(|cell| marks.problem(cell).is_some());
+    let has_verdicts = has_problem || !marks.judged.is_empty();
+    let shows_warnings = verbosity == Verbosity::Verbose && marks.has(Mark::Warning);
+    if (has_verdicts && !has_marked_values) || shows_warnings {
+        parts.push(tables(grid, "result of all checks", |cell| {
+            match marks.mark(cell) {
+                Mark::Unmarked => "no violation".into(),
+                _ => marks.result(cell),
+            }
+        }));
+    }
+    Block::paragraphs(parts)
 }
 
-/// Shows the mark and one metric of each cell.
-fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
+/// Shows one metric of each cell, with the `marks` of the expectations on that metric.
+fn values(grid: &Grid<'_>, metric: Statistic, marks: Option<&BTreeMap<usize, Mark>>) -> Vec<Block> {
     let across = grid.keys.last().expect("a key is varied");
     let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
-    let cells = grid.results.cells.iter();
-    let intervals = cells.filter_map(|cell| Estimate::of(cell, metric).interval);
+    let intervals = grid.intervals(metric);
     let widest = intervals.max_by(|a, b| (a.high - a.low).total_cmp(&(b.high - b.low)));
 
     let mut title = grid.title(metric);
@@ -185,25 +223,19 @@ fn values(grid: &Grid<'_>, metric: Statistic, marks: &CellMarks) -> Vec<Block> {
             value.text =
                 TableCell::number(value.value, |value| wording::measured(metric, value)).text;
         }
-        if has_loss(cell) && metric != MetricId::RecordsLost.into() {
-            value.text += " with loss";
-        }
-        if cell.runs_failed > 0 && cell.runs > 1 {
+        value.mark = marks.and_then(|marks| marks.get(&cell.cell).copied());
+        if value.mark == Some(Mark::Failed) && cell.runs > 1 {
             value.text += &format!(", {} failed", count(cell.runs_failed));
         }
-        value.mark = Some(marks.mark(cell));
         value
     });
 
     blocks.extend(subjects::note(grid.results, &[metric]));
-    if is_wide
-        && let Some(widest) = widest
-        && widest.low < widest.high
-    {
+    if is_wide && let Some(widest) = widest {
         let low = wording::measured(metric, widest.low);
         let high = wording::measured(metric, widest.high);
         blocks.push(Block::Note(format!(
-            "The widest 95 % interval is {low} to {high}. cells.csv has all of them."
+            "The widest 95 % interval is {low} to {high}. cells.csv has each interval that the seeds give."
         )));
     }
     blocks.extend(missing_values_note(grid, metric));
@@ -256,9 +288,10 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> TableCell)
 
         for (texts, profiles) in judged {
             let values = (0..down.len()).map(|key| row_values(grid, key, profiles));
-            let all = values.multi_cartesian_product();
-            combinations += all.clone().count() * across.values.len();
-            rows.extend(all.take(ROWS_MAX).map(|value_indexes| Row {
+            let all = values.multi_cartesian_product().collect_vec();
+            combinations += all.len() * across.values.len();
+            let (shown, _) = spread(all, VALUES_MAX);
+            rows.extend(shown.into_iter().map(|value_indexes| Row {
                 profiles,
                 value_indexes,
                 texts,
@@ -271,7 +304,7 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> TableCell)
         return chain!([heading], sentences).collect();
     }
 
-    let omitted = combinations - rows.len() * across.values.len().min(COLUMNS_MAX);
+    let omitted = combinations - rows.len() * across.values.len().min(VALUES_MAX);
     let mut blocks = vec![heading, table(grid, title, rows)];
     blocks.extend(sentences);
     blocks.extend(omitted_note(omitted));
@@ -293,7 +326,8 @@ fn table(grid: &Grid<'_>, title: &str, rows: Vec<Row<'_>>) -> Block {
         });
     }
 
-    for column in across.ascending().into_iter().take(COLUMNS_MAX) {
+    let (columns, _) = spread(across.ascending(), VALUES_MAX);
+    for column in columns {
         table.number(&across.values[column], |row| {
             // The first value of a key without an effect stands for all.
             let point = row
@@ -362,17 +396,8 @@ fn remarks(grid: &Grid<'_>, marks: &CellMarks) -> Vec<String> {
 
 /// Whether cells that differ only in the key at `position` always have the same outcome and `metrics`.
 fn makes_no_difference(grid: &Grid<'_>, position: usize, metrics: &[Statistic]) -> bool {
-    let by_other_keys = grid.results.cells.iter().into_group_map_by(|cell| {
-        let mut point = grid.point(cell);
-        point.remove(position);
-        (cell.profile.clone(), point)
-    });
-
-    let results = |cell: &&CellResult| {
+    grid.ignores_key(position, |cell| {
         let values = metrics.iter().map(|&metric| cell.metric(metric));
         (cell.runs_failed, cell.outcome, values.collect_vec())
-    };
-    by_other_keys
-        .values()
-        .all(|cells| cells.iter().map(results).all_equal())
+    })
 }

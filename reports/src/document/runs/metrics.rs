@@ -2,6 +2,7 @@
 //!
 //! With one profile, each metric is a row. With several, each profile is a row.
 
+use isrlab_runner::estimates::INTERVAL_SEEDS_MIN;
 use isrlab_runner::{CellResult, CheckId, Fact, MAIN_METRICS, PlanResults, Statistic};
 use isrlab_sim::summary::metric::Prominence;
 use isrlab_sim::summary::{METRICS, MetricId};
@@ -191,14 +192,23 @@ pub(super) fn cell_rows(
         let title = if seeds > 1 { "seeds" } else { "result" };
         table.text(title, |cell| marks.result(cell));
     }
-    chain!([table.build()], statistics_note(seeds, metrics)).collect()
+    chain!([table.build()], statistics_note(grid, metrics)).collect()
 }
 
 /// Says how the values of several seeds were combined.
-fn statistics_note(seeds: u64, metrics: &[Statistic]) -> Option<Block> {
+fn statistics_note(grid: &Grid<'_>, metrics: &[Statistic]) -> Option<Block> {
+    let seeds = grid.results.plan.seeds.count;
     let all = metrics.iter().copied();
     let (maxima, means): (Vec<_>, Vec<_>) = all.partition(|&metric| wording::is_maximum(metric));
-    let mean = format!("the mean of {} seeds, with its 95 % interval", count(seeds));
+    let mut mean = format!("the mean of {} seeds", count(seeds));
+    if means
+        .iter()
+        .any(|&metric| grid.intervals(metric).next().is_some())
+    {
+        mean += ", with its 95 % interval";
+    } else if seeds < INTERVAL_SEEDS_MIN {
+        mean += &format!(" (an interval needs {INTERVAL_SEEDS_MIN})");
+    }
     let text = match (&maxima[..], &means[..]) {
         _ if seeds == 1 => return None,
         ([], []) => return None,
@@ -216,7 +226,7 @@ fn statistics_note(seeds: u64, metrics: &[Statistic]) -> Option<Block> {
 /// Shows a metric over the runs of a cell. The lost records of one run read `3 of 1,200`.
 pub(super) fn value_cell(cell: &CellResult, metric: Statistic) -> TableCell {
     let estimate = Estimate::of(cell, metric);
-    let mut text = estimate.text(metric);
+    let mut text = Estimate::text(cell, metric);
 
     let runs = cell.metric(metric).count();
     if (1..cell.runs).contains(&runs) {
@@ -271,9 +281,7 @@ pub(super) fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
         ..grid.title(metric).into()
     });
     for cell in cells {
-        table.number(&cell.profile, |&metric| {
-            Estimate::of(cell, metric).text(metric).into()
-        });
+        table.number(&cell.profile, |&metric| Estimate::text(cell, metric).into());
     }
     Some(Block::collapsed(
         "Every metric that is not 0",

@@ -18,6 +18,7 @@ mod incidents;
 mod lag;
 mod metrics;
 mod problems;
+mod ranking;
 mod real;
 mod search;
 mod story;
