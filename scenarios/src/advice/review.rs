@@ -105,7 +105,7 @@ impl Scenario {
     fn hidden_settings(&self) -> Vec<UnusedSetting> {
         // Real files often spell out defaults. `--set` and `--vary` ask to test their value.
         let is_spelt_out = |name: &str| {
-            self.blueprint.imported_keys.iter().any(|key| key == name) && self.has_default(name)
+            self.blueprint.root.entry("settings").has_imported(name) && self.has_default(name)
         };
         self.hidden
             .iter()

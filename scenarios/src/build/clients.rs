@@ -434,11 +434,14 @@ fn producer_settings(
     }
     let mut settings = settings::apply_with_prefix(prefix, given, defaults, at)?;
 
-    // Client 4.0, which also added the rebootstrap, no longer turns idempotence off for this setting.
-    let is_strict = settings.rules.rebootstrap && settings.enable_idempotence;
+    // Client 4.0, which also added the rebootstrap, no longer turns idempotence off for this setting. A scenario's own
+    // value still turns it off, so that stored scenarios open. But a real producer's file must be one with which it starts.
+    let in_flight = format!("{prefix}max.in.flight.requests.per.connection");
+    let is_strict =
+        settings.rules.rebootstrap && settings.enable_idempotence && at.has_imported(&in_flight);
     if is_strict && idempotence.is_none() && settings.max_in_flight > IDEMPOTENT_IN_FLIGHT_MAX {
         return at.refuse(
-            &format!("{prefix}max.in.flight.requests.per.connection"),
+            &in_flight,
             format!(
                 "is {}, which Kafka's producer refuses from 4.0 on",
                 settings.max_in_flight

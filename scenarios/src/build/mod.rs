@@ -86,8 +86,6 @@ pub(crate) struct Blueprint {
     pub file: ScenarioFile,
     /// The location of the file's top-level table, for error messages.
     pub root: Location,
-    /// The keys of `[settings]` whose values come from `server.properties` files.
-    pub imported_keys: Vec<String>,
     /// The profiles in `compare`, or the latest version if it is absent.
     pub listed: Vec<Profile>,
     /// The profiles to run: those `listed`, and the rules that are not.
@@ -116,7 +114,6 @@ impl Blueprint {
     pub(crate) fn new(
         mut file: ScenarioFile,
         root: Location,
-        imported_keys: Vec<String>,
         inputs: &mut InputFiles,
         origin: Origin<'_>,
     ) -> Result<Self, Problem> {
@@ -133,7 +130,6 @@ impl Blueprint {
             sample_every: sampling::provisional_interval(&file, &root),
             file,
             root,
-            imported_keys,
             listed: vec![],
             compare: vec![],
             rules: vec![],

@@ -68,14 +68,15 @@ pub(crate) fn has_setting(name: &str, profile: &Profile) -> bool {
 /// Returns `[settings]` without the keys from `server.properties` that the profile lacks.
 pub(crate) fn settings_under(blueprint: &Blueprint, profile: &Profile) -> Settings {
     let mut settings = blueprint.file.settings.clone().unwrap_or_default();
-    let is_imported = |key: &str| blueprint.imported_keys.iter().any(|name| name == key);
-    settings.retain(|key| !is_imported(key) || has_setting(key, profile));
+    let at = blueprint.root.entry("settings");
+    settings.retain(|key| !at.has_imported(key) || has_setting(key, profile));
     settings
 }
 
 /// Checks the values from `server.properties`, including those that [`settings_under`] removes.
 pub(crate) fn check_properties(blueprint: &Blueprint) -> Result<(), Problem> {
-    if blueprint.imported_keys.is_empty() {
+    let entries = &blueprint.root.entry("settings").entries;
+    if !entries.iter().any(|at| at.is_imported) {
         return Ok(());
     }
     let Some(given) = &blueprint.file.settings else {

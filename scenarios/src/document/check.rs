@@ -75,6 +75,7 @@ pub(super) fn check(
 
     let mut at = Location {
         span: span.into(),
+        is_imported: false,
         path,
         schema,
         entries: vec![],

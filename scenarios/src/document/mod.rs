@@ -46,8 +46,6 @@ pub(crate) struct ScenarioDocument<T> {
     /// Notes for the user: an override replaced another key, a more specific key overrides it, or a unit seems to
     /// be missing.
     pub notes: Vec<String>,
-    /// The keys of `[settings]` whose values come from `server.properties` files.
-    pub imported_keys: Vec<String>,
     /// The overridden keys of `[settings]` that a more specific value of the file hides.
     pub hidden: Vec<UnusedSetting>,
 }
@@ -56,6 +54,8 @@ pub(crate) struct ScenarioDocument<T> {
 #[derive(Clone, Debug)]
 pub(crate) struct Location {
     pub span: SourceSpan,
+    /// Whether the value comes from one of Kafka's own files of settings.
+    pub is_imported: bool,
     path: KeyPath,
     schema: SchemaNode,
     /// The values of a table, in its order. Empty for other types.
@@ -116,17 +116,12 @@ impl<T: DeserializeOwned> ScenarioDocument<T> {
         let hidden = precedence::resolve(&mut table, sources, &mut notes)?;
 
         let parsed = Spanned::new(0..0, DeValue::Table(table));
-        let document = Self::check(check::to_value(parsed.get_ref()), Some(parsed), schema)?;
+        let mut document = Self::check(check::to_value(parsed.get_ref()), Some(parsed), schema)?;
 
-        let settings = document.root.entry("settings").entries.iter();
-        let imported_keys = settings
-            .filter(|at| sources.layer(at.span).kind == LayerKind::Property)
-            .map(|at| at.path.key.to_string())
-            .collect();
+        document.root.mark_imported(sources);
         notes.extend(document.notes);
         Ok(ScenarioDocument {
             notes,
-            imported_keys,
             hidden,
             ..document
         })
@@ -158,13 +153,27 @@ impl<T: DeserializeOwned> ScenarioDocument<T> {
             file,
             root,
             notes,
-            imported_keys: vec![],
             hidden: vec![],
         })
     }
 }
 
 impl Location {
+    /// Sets [`is_imported`](Self::is_imported) here and in all values below.
+    fn mark_imported(&mut self, sources: &Sources) {
+        self.is_imported =
+            self.span.is_override() && sources.layer(self.span).kind == LayerKind::Property;
+        for inner in self.entries.iter_mut().chain(&mut self.elements) {
+            inner.mark_imported(sources);
+        }
+    }
+
+    /// Whether this table has a key whose value [is imported](Self::is_imported).
+    pub(crate) fn has_imported(&self, key: &str) -> bool {
+        let mut entries = self.entries.iter();
+        entries.any(|at| at.is_imported && at.path.key == key)
+    }
+
     /// Adds a note for each bandwidth below [`BARE_RATE_MIN`] that has no unit. `value` is the value at this location.
     fn note_bare_rates(&self, value: &Value, notes: &mut Vec<String>) {
         // The schema has no type for bandwidths, so this relies on the description of types such as `file::Bandwidth`.

@@ -248,11 +248,10 @@ impl ScenarioInput {
             file,
             root,
             notes,
-            imported_keys,
             hidden,
         } = document.map_err(|problem| self.resolve(problem))?;
 
-        let blueprint = Blueprint::new(file, root, imported_keys, &mut self.inputs, origin);
+        let blueprint = Blueprint::new(file, root, &mut self.inputs, origin);
         let unused_arrivals = std::mem::take(&mut self.inputs.unused);
         let resolve = |problem| self.resolve(problem);
         let blueprint = blueprint.map_err(resolve)?;

@@ -96,7 +96,7 @@ fn a_client_has_a_version_of_its_own() {
     );
     // Settings that conflict with idempotence switch it off, unless it is set explicitly.
     assert!(settings("", "kafka-3.0").enable_idempotence);
-    let six = "client.version = '3.9'\nmax.in.flight.requests.per.connection = 6";
+    let six = "max.in.flight.requests.per.connection = 6";
     assert!(!settings(six, "kafka-4.0").enable_idempotence);
 }
 
