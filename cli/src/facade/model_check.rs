@@ -94,10 +94,7 @@ impl ModelCheck {
         let mut request = args.request(|_, _| ())?;
         request.check.gate = self.gate.clone();
         request.check.strict = self.strict;
-        request.check.limits = Limits {
-            measures_depth: true,
-            ..self.limits.clone()
-        };
+        request.check.limits = self.limits.clone();
 
         let results = request.run(&mut |_| ())?;
         let checks = results.checks(|trace| counterexample_text(trace, Detail::Story));

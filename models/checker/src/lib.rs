@@ -10,7 +10,6 @@
 //! This crate knows nothing about Kafka.
 
 mod counterexample;
-mod depth;
 mod describe;
 mod error;
 mod explore;

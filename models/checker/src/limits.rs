@@ -31,8 +31,8 @@ pub struct Limits {
     /// A small search uses only one, and so does a search with `max_states` or `until_violated`. With more, the hash of a
     /// state must cover all that the model reads. [`Checker::new`](crate::Checker::new) may then list the kinds of action in any order.
     pub threads: Option<Arc<AtomicUsize>>,
-    /// Whether a complete search on several threads also measures its [depth](crate::Report::depth), which takes
-    /// a second pass through the states. A search on one thread always has its depth.
+    /// Whether the search stays on one thread, so that it has a [depth](crate::Report::depth). The threads of stateright
+    /// do not wait for each other, so they can reach a state by a detour first.
     pub measures_depth: bool,
 }
 

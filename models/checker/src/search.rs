@@ -7,7 +7,7 @@
 //! - A large search starts again when more threads are available, because stateright cannot add threads to a running
 //!   search. If a parallel attempt visits all states, its counts do not depend on the order of the visits.
 //! - The counterexamples of a parallel attempt, and the state at which it stops early, depend on a race between its
-//!   threads. If the report needs either, a last attempt on one thread finds them again. `depth.rs` measures the depth.
+//!   threads. If the report needs either, a last attempt on one thread finds them again.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,7 +21,7 @@ use crate::instrumented::{Instrumented, StopRule};
 use crate::limits::{Limits, StopReason};
 use crate::report::{Report, SearchCounts};
 use crate::trace::PathStep;
-use crate::{Describe, PropertyInfo, PropertyKind, counterexample, depth, release_memory};
+use crate::{Describe, PropertyInfo, PropertyKind, counterexample, release_memory};
 
 /// The number of states that an attempt must visit before it may restart with more threads. A smaller search ends too
 /// soon for a restart to save time.
@@ -129,7 +129,8 @@ impl<M: Describe> Search<'_, '_, M> {
         // Stay on one thread if the caller wants to stop at a violation or after `max_states`. A parallel attempt would
         // stop at a random state, and would have to be repeated on one thread anyway.
         let rule = stop_rule(self.model, self.limits);
-        let restart = if rule.wanted.is_some() || self.limits.max_states.is_some() {
+        let stops_early = rule.wanted.is_some() || self.limits.max_states.is_some();
+        let restart = if stops_early || self.limits.measures_depth {
             Restart::Never
         } else {
             Restart::Allowed
@@ -151,6 +152,7 @@ impl<M: Describe> Search<'_, '_, M> {
             result.more_threads = parallel.more_threads;
             result.add(parallel);
         }
+        result.depth = None;
         if result.is_cut_off() {
             return result;
         }
@@ -159,6 +161,7 @@ impl<M: Describe> Search<'_, '_, M> {
         // because only a single thread reaches that limit at the same state every time.
         if rule.has_failed(result.violated()) {
             let mut repeated = self.attempt(rule, 1, Restart::Never);
+            repeated.depth = None;
             if repeated.is_cut_off() {
                 repeated.add(result);
             }
@@ -174,12 +177,6 @@ impl<M: Describe> Search<'_, '_, M> {
             let repeated = self.attempt(until_found, 1, Restart::Never);
             result.stopped = repeated.stopped.filter(|_| repeated.is_cut_off());
             result.paths.extend(repeated.paths);
-        }
-
-        // The first attempt has seen only a part of the states, so its depth is too low.
-        result.depth = None;
-        if self.limits.measures_depth {
-            result.depth = depth::measure(self.model, self.limits, self.started);
         }
         result
     }

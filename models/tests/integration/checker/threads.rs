@@ -26,7 +26,6 @@ fn with_timeout() -> Limits {
 fn on_threads(threads: usize, limits: Limits) -> Limits {
     Limits {
         threads: Some(Arc::new(threads.into())),
-        measures_depth: true,
         ..limits
     }
 }
@@ -45,31 +44,23 @@ fn compare(near: u32, limits: Limits) -> Report {
     });
     assert!(progress.is_sorted());
 
-    assert_eq!(one, two);
+    let depth = two.depth;
+    assert_eq!(Report { depth, ..one }, two);
     two
 }
 
 #[test]
 fn a_complete_search_has_the_same_counts_and_counterexamples() {
     let report = compare(LATE_VIOLATION, with_timeout());
-    assert_eq!(report.depth, Some(2 * SIDE - 1));
+    assert_eq!(report.depth, None, "the search used one thread");
     assert_eq!((report.distinct_states, report.stopped), (90_000, None));
     assert_eq!(report.properties[0].counterexample_states(), Some(461));
 }
 
 #[test]
-fn only_a_second_pass_measures_the_depth_on_several_threads() {
-    let limits = Limits {
-        measures_depth: false,
-        ..on_threads(2, with_timeout())
-    };
-    let report = check(&GridModel::new(SIDE), &limits, &mut |_| ());
-    assert_eq!(report.depth, None, "the search used one thread");
-}
-
-#[test]
 fn a_search_stops_at_the_same_violation() {
     let report = compare(LATE_VIOLATION, Limits::default());
+    assert_eq!(report.depth, None, "the search used one thread");
     assert_eq!(report.stopped, Some(StopReason::MaxStates));
 }
 
@@ -97,7 +88,18 @@ fn an_interrupt_keeps_the_violations_from_before_the_restart() {
     let report = check(&grid, &limits, &mut |states| {
         interrupt.store(states > 50_000, Relaxed)
     });
+    assert_eq!(report.depth, None, "the search used one thread");
     assert_eq!(report.stopped, Some(StopReason::Interrupt));
     assert_eq!(report.properties[0].counterexample_states(), Some(4));
     assert_eq!(report.properties[1].verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn a_search_that_measures_its_depth_has_it_with_any_threads() {
+    let limits = Limits {
+        measures_depth: true,
+        ..on_threads(2, with_timeout())
+    };
+    let report = check(&GridModel::new(SIDE), &limits, &mut |_| ());
+    assert_eq!(report.depth, Some(2 * SIDE - 1));
 }
