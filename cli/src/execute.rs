@@ -198,7 +198,10 @@ impl RunArgs {
         control: Control<'a>,
     ) -> Rounds<'a> {
         let on_resume = |runs| self.note_resumed(runs);
-        Rounds::new(plan, path, control, remote.session(), on_resume)
+        let on_dask = remote
+            .session()
+            .map(|mut session| Box::new(move |parts: &Parts<'_>| session.run(parts)) as Box<_>);
+        Rounds::new(plan, path, control, on_dask, on_resume)
     }
 
     fn note_resumed(&self, runs: usize) {

@@ -8,7 +8,10 @@ use std::path::Path;
 
 use itertools::Itertools;
 
-use crate::{Control, Parts, Plan, PlanProgress, RunError, RunRecord, dask, run_unobserved};
+use crate::{Control, Parts, Plan, PlanProgress, RunError, RunRecord, run_unobserved};
+
+/// Finishes the parts of a round on other machines.
+type RunRemotely<'a> = Box<dyn FnMut(&Parts<'_>) -> Result<(), RunError> + 'a>;
 
 /// The rounds of one command.
 pub struct Rounds<'a> {
@@ -16,7 +19,7 @@ pub struct Rounds<'a> {
     folder: &'a Path,
     control: Control<'a>,
     /// `None` if the runs use the threads of this process.
-    dask: Option<dask::Session<Vec<RunRecord>>>,
+    remote: Option<RunRemotely<'a>>,
     /// Gets the number of runs that an earlier command has finished, before the first new run.
     on_resume: Option<Box<dyn FnOnce(usize) + 'a>>,
     rounds: Vec<Round>,
@@ -37,14 +40,14 @@ impl<'a> Rounds<'a> {
         plan: &'a Plan,
         folder: &'a Path,
         control: Control<'a>,
-        dask: Option<dask::Session<Vec<RunRecord>>>,
+        remote: Option<RunRemotely<'a>>,
         on_resume: impl FnOnce(usize) + 'a,
     ) -> Self {
         Rounds {
             plan,
             folder,
             control,
-            dask,
+            remote,
             on_resume: Some(Box::new(on_resume)),
             rounds: Vec::new(),
         }
@@ -92,8 +95,8 @@ impl<'a> Rounds<'a> {
             if let Some(on_resume) = self.on_resume.take().filter(|_| resumed > 0) {
                 on_resume(resumed);
             }
-            match &mut self.dask {
-                Some(session) => session.run(&parts)?,
+            match &mut self.remote {
+                Some(run_remotely) => run_remotely(&parts)?,
                 None => parts.run(&run_unobserved)?,
             }
         }
