@@ -45,7 +45,7 @@ const COMMANDS: [&str; 15] = [
     "check timestamps",
 ];
 /// The commands that `--more` adds.
-const MORE_COMMANDS: [&str; 10] = [
+const MORE_COMMANDS: [&str; 13] = [
     "replay rolling.toml",
     "logs server.log",
     "replay many-partitions.toml",
@@ -56,6 +56,11 @@ const MORE_COMMANDS: [&str; 10] = [
     "check cluster --disk-losses 1 --every-order",
     "check cluster --search stale-fetch-offset-fixed",
     "check cluster --search kafka-4.4-fixed",
+    // The onset of flapping: in steps of 40 %, by a search, and in steps of 5 %. The last takes several minutes.
+    "sweep flapping-map",
+    "sweep flapping-map --find producer.p.arrivals.rate=50/s..3000/s --where isr_shrinks>0",
+    "sweep flapping-map --vary producer.p.arrivals.rate=90/s..5600/s/86/log \
+     --vary link.follower.latency.median=1.75ms,2.5ms,3.5ms,5ms,7ms,10ms,14ms,20ms",
 ];
 
 /// Relative paths start at the root of this checkout.
@@ -69,7 +74,7 @@ struct Options {
     /// Print the medians of this many measurements
     #[arg(long, default_value = "1")]
     rounds: std::num::NonZeroUsize,
-    /// Add long replays, a rule file, logs and checks of a cluster
+    /// Add long replays, a rule file, logs, checks of a cluster and the sweeps of flapping-map
     #[arg(long)]
     more: bool,
     /// Add the README's first two commands and a release build, once in a fresh clone of each checkout

@@ -221,8 +221,11 @@ impl RunArgs {
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
             write_checks(folder, identity, &results)?;
-            write_map(folder, &results)?;
-            write_effects(folder, &results)?;
+            // The cells of a search are no grid.
+            if results.plan.find.is_none() {
+                write_map(folder, &results)?;
+                write_effects(folder, &results)?;
+            }
             figures = figure::figures(&results, details);
             for (name, svg) in figures.iter().map(Figure::svg_file) {
                 folder.write(&name, svg.as_bytes())?;

@@ -8,6 +8,7 @@ mod check;
 mod command;
 mod examples;
 mod execute;
+mod find;
 mod fuzz;
 mod http;
 mod init;

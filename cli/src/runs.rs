@@ -21,6 +21,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 
 use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
+use crate::find::{self, FindArgs};
 use crate::interrupt;
 use crate::output::Error;
 use crate::progress::with_progress;
@@ -44,6 +45,8 @@ pub(crate) struct SweepArgs {
     /// ranked by their effect [default: the scenario's own]
     #[arg(long, value_name = "KEY=VALUES")]
     vary: Vec<String>,
+    #[command(flatten)]
+    find: FindArgs,
     /// Show and plot this metric, besides those of the expectations; repeatable [default: the most
     /// serious metrics that differ]
     #[arg(long, value_name = "METRIC")]
@@ -94,6 +97,7 @@ pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Err
 pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
+    let plan = args.find.apply(plan)?;
     run_sweep(&args.replay.run, &plan, &args.remote)
 }
 
@@ -105,6 +109,9 @@ pub(crate) fn run_sweep(
 ) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &plan.axes, &options.output);
     plan.check(interrupt::control())?;
+    if plan.find.is_some() {
+        return find::run(plan, options, remote);
+    }
 
     let mut folder =
         options.claim_folder(plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;

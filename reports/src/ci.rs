@@ -168,7 +168,8 @@ fn test_case(class: &str, name: String, total: &CheckTotal) -> TestCase {
 
     let mut test = TestCase::new(name, status);
     test.set_classname(class).set_time(Duration::ZERO);
-    if total.check.excuse.is_some() || total.check.result == Observed::Noted {
+    let is_answer = total.check.result == Observed::Noted || total.check.is(Fact::ThresholdKnown);
+    if total.check.excuse.is_some() || is_answer {
         test.set_system_out(message(total));
     } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
         test.set_system_out(counted(total.runs, "run"));

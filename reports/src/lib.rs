@@ -38,6 +38,7 @@ pub mod ranking;
 pub mod run_log;
 pub mod story;
 pub mod table;
+mod threshold;
 pub mod trace;
 pub mod versions;
 mod wording;

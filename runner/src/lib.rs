@@ -19,7 +19,7 @@ pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
 pub use execution::effects::{Effect, EffectKind, KeyStep, RANKED_KEYS_MIN};
 pub use execution::parts::{Finished, PartSizes, Parts};
-pub use execution::plan::{Cell, FaultDimension, Plan, RestoredPlan, Seeds, options, quoted};
+pub use execution::plan::{Cell, FaultDimension, Find, Plan, RestoredPlan, Seeds, options, quoted};
 pub use execution::ranking::{
     Damage, Explained, MainViolation, RankedRun, Ranking, RankingRow, Reason,
 };
@@ -32,7 +32,7 @@ pub use execution::run::{
 pub use execution::seed_trial::{SeedTrial, TrialEnd};
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
-pub use search::{fuzz, shrink, worst};
+pub use search::{fuzz, shrink, threshold, worst};
 // The results of this crate consist of these types.
 pub use isrlab_verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};
 pub use isrlab_verdicts::*;

@@ -38,7 +38,7 @@ pub use build::supported::{client_reads, has_effect};
 pub use document::expression::Comparison;
 pub use expect::{
     Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Margin, Measurement,
-    Side,
+    RunCondition, Side,
 };
 pub use file::part::{ScenarioPart, Subject};
 pub use file::schema::schema;
@@ -53,7 +53,7 @@ pub use scenario::load::OutsideFiles;
 pub use scenario::provenance::Provenance;
 pub use scenario::rule_file::{InvariantFile, RuleFile};
 pub use scenario::{Scenario, Selection};
-pub use sweep::{Axis, AxisValue, ColumnUnit, SweepSpec, VaryError};
+pub use sweep::{Axis, AxisValue, ColumnUnit, SearchedRange, SweepSpec, VaryError};
 pub use text::diagnostic::{Diagnostic, LoadError};
 pub use text::layer::{Layer, LayerKind};
 pub use text::printable;

@@ -231,13 +231,20 @@ def replay(scenario: Scenario, **options: Any) -> Result:
     return _run("replay", scenario, **options)
 
 
-def sweep(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
+def sweep(scenario: Scenario, *, vary: Any = None, find: Any = None, **options: Any) -> Result:
     """Runs a scenario with many combinations of settings and seeds.
 
     Pass the settings as in `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`.
     `on="dask"` runs the sweep on a cluster.
+
+    `find={"producer.p.rate": ("5/s", "5000/s")}, where="isr_shrinks > 0"` finds the value at which
+    half of the seeds meet the condition. `table("thresholds")` has it.
     """
-    return _run("sweep", scenario, vary=_axes(vary), **options)
+    if isinstance(find, Mapping):
+        find = {
+            key: "..".join(map(_format_value, _as_list(ends))) for key, ends in _plain(find).items()
+        }
+    return _run("sweep", scenario, vary=_axes(vary), find=find, **options)
 
 
 def worst(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:

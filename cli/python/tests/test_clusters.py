@@ -101,6 +101,14 @@ class Dask(unittest.TestCase):
         self.assertEqual(digests(self.out), local_digests(command))
         return stderr
 
+    def test_the_rounds_of_a_search_give_the_local_files(self):
+        command = ["sweep", "broker-killed", "--find=broker.session.timeout.ms=3s..30s"]
+        command.append("--where=unavailable_ms_max > 10s")
+        local = WORK_DIR / "find"
+        subprocess.run([PROGRAM, *command, "--out", local], capture_output=True, check=True)
+        self.wait_for_exit(self.submit(*command), 0)
+        self.assertEqual(digests(self.out), digests(local))
+
     def assert_resumes(self, command):
         process = self.submit(*command)
         # The command cannot finish without this worker.

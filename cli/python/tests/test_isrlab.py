@@ -135,6 +135,14 @@ class Package(unittest.TestCase):
             runs = isrlab.sweep(scenario, vary={"link.follower.latency": values}).table("summary")
             self.assertEqual(runs["link.follower.latency_ms"].tolist(), expected_ms)
 
+    def test_a_sweep_finds_a_threshold(self):
+        key = "min.insync.replicas"
+        scenario = {**CLUSTER, "topic": [{"name": "orders", "replication.factor": 3}]}
+        result = isrlab.sweep(scenario, find={key: (1, 3)}, where="unavailable_ms_max > 20s")
+        (row,) = result.table("thresholds").to_dict("records")
+        self.assertEqual((row[key], row[f"{key}_low"], row["result"]), (3, 2, "rising"))
+        self.assertTrue(result.held)
+
     def test_numbers_can_come_from_numpy(self):
         key = "broker.session.timeout.ms"
         result = isrlab.sweep(CLUSTER, vary={key: np.linspace(6000, 9000, 2)}, seeds=np.int64(1))

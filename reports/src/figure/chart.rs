@@ -67,6 +67,7 @@ const LARGE_MARKERS_MAX: usize = 50;
 const THIN_BAR: f64 = 0.5;
 /// The maximum number of text lines for the names of the injected faults above a panel.
 const FAULT_LINES_MAX: usize = 8;
+const BAND_OPACITY: f64 = 0.3;
 const LIMIT_DASH: &str = "4 3";
 
 /// An SVG document, with the position and the range of its x axis.
@@ -1003,6 +1004,14 @@ impl Sheet<'_> {
                     line([cap(bottom), cap(top)].concat(), colour, 0.7, "")
                 })
                 .collect::<Vec<_>>(),
+            Data::Band(bars) => {
+                let points = bars.iter().map(|bar| BandPoint {
+                    x: bar.x,
+                    low: y(bar.low),
+                    high: y(bar.high),
+                });
+                vec![band(&points.collect_vec(), colour, BAND_OPACITY)]
+            }
             Data::Points(marker, points) => {
                 let visible = points.iter().filter(|(x, _)| (from..=to).contains(x));
                 let points = visible.map(|&(x, value)| (x, y(value)));

@@ -17,6 +17,7 @@ mod reduce;
 mod replay;
 mod scale;
 mod sweep;
+mod thresholds;
 mod timeline;
 mod timestamps;
 mod worst;
@@ -31,6 +32,7 @@ pub use timeline::observed;
 
 use crate::grid::Grid;
 use crate::run_log::{Details, RunDetails};
+use crate::threshold::Thresholds;
 
 /// Builds the figures that have data, the most telling first. Those of a replay precede those over the varied keys.
 pub fn figures(results: &PlanResults, details: &Details) -> Vec<Figure> {
@@ -44,13 +46,18 @@ pub fn figures(results: &PlanResults, details: &Details) -> Vec<Figure> {
             details.runs[0].record.seed, plan.seeds.count
         )
     } else {
-        crate::human::seeds(plan.seeds.first, plan.seeds.count)
+        let seeds = match plan.find {
+            Some(_) => results.seeds_judged(),
+            None => plan.seeds,
+        };
+        crate::human::seeds(seeds.first, seeds.count)
     };
     let grid = Grid::new(results);
-    figures.extend(match &results.ranking {
-        Some(ranking) => worst::figures(plan, ranking),
-        None if grid.is_ranked() => effects::figures(&grid),
-        None => sweep::figures(&grid),
+    figures.extend(match (&results.ranking, Thresholds::of(results)) {
+        (Some(ranking), _) => worst::figures(plan, ranking),
+        (_, Some(found)) => thresholds::figures(found),
+        _ if grid.is_ranked() => effects::figures(&grid),
+        _ => sweep::figures(&grid),
     });
 
     // Each figure is also a file of its own, so it names its scenario and its inputs.

@@ -148,6 +148,8 @@ pub enum Data {
     },
     /// Error bars.
     Intervals(Vec<ErrorBar>),
+    /// The area between the ends of error bars, in ascending order of x.
+    Band(Vec<ErrorBar>),
     /// Unconnected points with the same symbol.
     Points(Marker, Vec<Point>),
     /// Rectangles: their range of y, and each one's range of x in ascending order.
@@ -349,7 +351,9 @@ impl Series {
                 .filter(|(x, _)| (from..=to).contains(x))
                 .map(|&(_, y)| y)
                 .collect(),
-            Data::Intervals(bars) => bars.iter().flat_map(|bar| [bar.low, bar.high]).collect(),
+            Data::Intervals(bars) | Data::Band(bars) => {
+                bars.iter().flat_map(|bar| [bar.low, bar.high]).collect()
+            }
             Data::Limit(y) => vec![*y],
             Data::Spans(..) | Data::Label { .. } | Data::Cell { .. } => Vec::new(),
         }

@@ -55,6 +55,13 @@ pub(crate) enum Scale {
     Share,
     /// The position and the label of each tick.
     Named(Vec<(f64, String)>),
+    /// A y axis whose values are positions, such as logarithms, that grow upwards.
+    Placed {
+        /// The position and the label of each tick.
+        ticks: Vec<(f64, String)>,
+        /// The position and the label of each point.
+        values: Vec<(f64, String)>,
+    },
 }
 
 /// Formats a value of [`Scale::LogNanos`]. Long times stay in seconds, in which powers of ten are round.
@@ -86,6 +93,12 @@ impl Scale {
             Scale::Named(ticks) => ticks
                 .iter()
                 .find(|(tick, _)| *tick == value)
+                .map_or_else(String::new, |(_, label)| label.clone()),
+            Scale::Placed { values, .. } => values
+                .iter()
+                .min_by(|(one, _), (other, _)| {
+                    (one - value).abs().total_cmp(&(other - value).abs())
+                })
                 .map_or_else(String::new, |(_, label)| label.clone()),
             _ if value < 0.0 => format!("-{}", self.label(-value)),
             Scale::Time | Scale::LogTime(_) => human::duration(value),
@@ -163,7 +176,7 @@ impl Scale {
         };
 
         match self {
-            Scale::Named(ticks) => ticks
+            Scale::Named(ticks) | Scale::Placed { ticks, .. } => ticks
                 .iter()
                 .dedup_by(|(tick, _), (next, _)| is_close(*tick, *next))
                 .cloned()

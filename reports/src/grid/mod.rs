@@ -17,7 +17,7 @@ use isrlab_runner::{
 };
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
-pub(crate) use quantity::{AxisQuantity, LOG_SCALE};
+pub(crate) use quantity::{AxisQuantity, LOG_SCALE, round_numbers};
 pub(crate) use region::Region;
 
 use crate::group::grouped;

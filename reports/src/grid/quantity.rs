@@ -241,7 +241,7 @@ fn are_round(numbers: &[f64]) -> bool {
 /// Returns ticks from the first to the last of these ascending numbers.
 ///
 /// On a linear axis, their step is 1, 2 or 5 times a power of ten. On a logarithmic one, each tick is such a number.
-fn round_numbers(numbers: &[f64], is_logarithmic: bool) -> Vec<f64> {
+pub(crate) fn round_numbers(numbers: &[f64], is_logarithmic: bool) -> Vec<f64> {
     let [low, .., high] = *numbers else {
         return Vec::new();
     };

@@ -13,6 +13,7 @@ mod plan;
 mod reference;
 mod results;
 mod run;
+mod thresholds;
 mod worst;
 
 pub use files::{
@@ -20,4 +21,5 @@ pub use files::{
 };
 pub use plan::Identity;
 pub use reference::output_reference;
+pub use thresholds::write_thresholds;
 pub use worst::WorstTable;

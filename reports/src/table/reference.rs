@@ -14,6 +14,7 @@ use super::results::{
     CellRow, CheckRow, DifferenceRow, EffectRow, FormulaRow, MapRow, ProducerRow, SummaryRow,
 };
 use super::run::tables;
+use super::thresholds::ThresholdRow;
 use super::worst::WorstRow;
 
 const INTRODUCTION: &str = "\
@@ -25,6 +26,7 @@ isrlab writes its results as CSV files. Start with `summary.csv`, which has one 
 To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
 
 `isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `formulas.csv`, `checks.csv`, `cells.csv`, `differences.csv`, `effects.csv` and `map.csv`. `worst` writes `worst.csv` and `checks.csv`, and `fuzz` only `checks.csv`.
+`sweep --find` writes `thresholds.csv` in place of `differences.csv`, `effects.csv` and `map.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that starts with `=`, `+`, `-` or `@`, even after apostrophes or spaces, gets an apostrophe before it, so that a spreadsheet does not run it as a formula.
 A negative number gets none. To restore such a text, remove its first apostrophe.
@@ -96,6 +98,7 @@ pub fn output_reference() -> String {
         TableDefinition::of::<EffectRow>(),
         TableDefinition::of::<MapRow>(),
         TableDefinition::of::<WorstRow>(),
+        TableDefinition::of::<ThresholdRow<'_>>(),
         TableDefinition::of::<CellRow>(),
     ];
     // The reference also has the tables that need a feature, such as a mirror.

@@ -25,6 +25,7 @@ pub(crate) mod settling;
 mod slashes;
 pub(crate) mod statistic;
 pub(crate) mod sweep;
+pub(crate) mod thresholds;
 mod throttle_lists;
 pub(crate) mod unused;
 mod unvalidated;

@@ -8,6 +8,7 @@
 
 mod command;
 mod file;
+mod find;
 mod worst;
 
 use std::collections::BTreeSet;
@@ -17,7 +18,8 @@ use std::sync::Arc;
 use isrlab_protocol::Profile;
 use isrlab_protocol::membership::IsrRule;
 use isrlab_scenarios::{
-    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Provenance, Scenario,
+    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Provenance,
+    RunCondition, Scenario,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::ClusterSpec;
@@ -26,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::command::{options, quoted};
 pub use self::file::RestoredPlan;
+pub use self::find::Find;
 pub use self::worst::FaultDimension;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
@@ -55,6 +58,8 @@ pub struct Plan {
     pub axes: Vec<Axis>,
     /// The faults that replace those of the scenario; `None` unless the command is `isrlab worst`.
     pub faults: Option<FaultDimension>,
+    /// The threshold to find. The search then chooses the values of the last axis, and the number of seeds.
+    pub find: Option<Arc<Find>>,
     /// The seeds of each cell.
     pub seeds: Seeds,
     /// The cell and the seed of each run, in order, if the plan has [only some runs](Self::with_runs).
@@ -101,6 +106,11 @@ struct StoredPlan {
     /// `--faults` of `isrlab worst`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     faults: Option<u8>,
+    /// The arguments of `--find` and `--where`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    find: Option<String>,
+    #[serde(default, rename = "where", skip_serializing_if = "Option::is_none")]
+    condition: Option<String>,
     seeds: Seeds,
     /// The runs of one round. Only a worker gets them, because they follow from the other fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -144,6 +154,8 @@ pub struct Cell {
     pub policy: Policy,
     /// Whether a run is repeated with a longer load while the cluster is still recovering.
     pub(crate) lasts_until_recovery: bool,
+    /// The condition of `--where`, which each run evaluates.
+    pub(crate) condition: Option<RunCondition>,
 }
 
 impl Cell {
@@ -161,6 +173,7 @@ impl Cell {
                 ..Policy::default()
             },
             lasts_until_recovery: false,
+            condition: None,
             scenario,
             spec,
         })
@@ -203,6 +216,7 @@ impl Plan {
             profiles: scenario.selected().to_vec(),
             axes: Vec::new(),
             faults: None,
+            find: None,
             seeds: Seeds {
                 first: scenario.seed(),
                 count: 1,
@@ -477,6 +491,9 @@ impl Plan {
             source: match self.kind {
                 CommandKind::Fuzz => Source::Fuzzer,
                 CommandKind::Reproduce => Source::RealBrokers,
+                _ if self.find.is_some() => Source::ThresholdSearch {
+                    seeks_failure: self.condition().is_none(),
+                },
                 _ => Source::Simulation,
             },
         }
@@ -489,7 +506,11 @@ impl Plan {
             ..self.policy()
         };
         let cell = Cell::new(number, scenario, self.profile(number))?;
-        Ok(Cell { policy, ..cell })
+        Ok(Cell {
+            policy,
+            condition: self.condition().cloned(),
+            ..cell
+        })
     }
 
     /// Returns the first and the last point under each profile. A varied key can add timestamps or limits.
@@ -506,13 +527,14 @@ impl Plan {
             .collect()
     }
 
-    /// Returns the metrics of `--plot`, and then those of the expectations.
+    /// Returns the metrics of `--plot`, and then those of the expectations and of `--where`.
     pub fn asked_metrics(&self) -> Vec<Statistic> {
         let expected = self
             .scenario
             .expectations()
             .iter()
             .flat_map(|expectation| expectation.metrics())
+            .chain(self.condition().into_iter().flat_map(RunCondition::metrics))
             .map(|metric| metric.id.into());
         self.plots.iter().copied().chain(expected).collect()
     }
@@ -530,6 +552,7 @@ impl Plan {
             return build(self.scenario.clone()).map_err(RunError::refused);
         }
         let cell = self.scenario.at(&self.point(number)).and_then(build);
+        let cell = cell.map_err(|error| self.in_its_option(error));
         cell.map_err(|error| self.in_cell(number, RunError::refused(format!("\n{error}"))))
     }
 
@@ -571,7 +594,13 @@ impl Plan {
             }
             check_cell(cell).map(Some)
         };
-        parallel(self.threads, self.cells(), check).map(drop)
+        match &self.find {
+            Some(find) => {
+                let ends = self.ends_of_range(find);
+                parallel(self.threads, ends.len(), |index| check(ends[index])).map(drop)
+            }
+            None => parallel(self.threads, self.cells(), check).map(drop),
+        }
     }
 
     fn check_options(&self) -> Result<(), RunError> {
@@ -676,11 +705,15 @@ impl Plan {
                 .map(|profile| profile.name().to_owned())
                 .collect(),
             vary: self
-                .axes
+                .varied_axes()
                 .iter()
                 .map(|axis| axis.source_text().to_owned())
                 .collect(),
             faults: self.faults.as_ref().map(|faults| faults.faults_max),
+            find: self.searched_range().map(str::to_owned),
+            condition: self
+                .condition()
+                .map(|condition| condition.text().to_owned()),
             seeds: self.trial.unwrap_or(self.seeds),
             listed,
             is_trial: self.trial.is_some(),
@@ -725,6 +758,13 @@ impl Plan {
             strict: stored.strict,
             gate: stored.gate,
             ..Plan::replay(scenario, &reference)
+        };
+        let condition = stored
+            .condition
+            .map(|text| plan.scenario.condition(&text, "--where"));
+        let plan = match stored.find {
+            Some(range) => plan.with_find(&range, condition.transpose().map_err(invalid)?)?,
+            None => plan,
         };
         plan.check_options().map(|()| plan)
     }

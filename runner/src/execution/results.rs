@@ -25,6 +25,7 @@ use crate::execution::evaluate::of_expectation;
 use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::PartReader;
 use crate::execution::ranking::Ranking;
+use crate::execution::thresholds::Threshold;
 use crate::{
     Check, CheckId, CheckKind, CheckTotal, Fact, Gap, MAIN_METRICS, Observation, Observed, Outcome,
     Parts, Plan, ProfileComparison, RunError, RunRecord, SeedTrial, Seeds, Statistic, Status,
@@ -68,6 +69,9 @@ pub struct PlanResults {
     /// `None` unless the command is `isrlab worst`.
     #[serde(skip)]
     pub ranking: Option<Ranking>,
+    /// With `--find`: the result of each search, in the order of their cells.
+    #[serde(skip)]
+    pub thresholds: Vec<Threshold>,
     /// The seeds that a replay has tried, if its plan has [further ones](Plan::with_further_seeds). `checks` then add up
     /// all of them, but `cells` have only the shown one.
     #[serde(skip)]
@@ -379,6 +383,7 @@ impl PlanResults {
             not_simulated: BTreeSet::new(),
             search: None,
             ranking: None,
+            thresholds: Vec::new(),
             trial: None,
             stop,
         }
@@ -597,6 +602,11 @@ impl PlanResults {
 
     /// Returns the seeds that the checks add up.
     pub fn seeds_judged(&self) -> Seeds {
+        let listed = self.plan.listed.iter().flat_map(|runs| runs.iter());
+        if let Some((first, last)) = listed.map(|&(_, seed)| seed).minmax().into_option() {
+            let count = last - first + 1;
+            return Seeds { first, count };
+        }
         self.trial
             .as_ref()
             .map_or(self.plan.seeds, |trial| trial.seeds)

@@ -80,6 +80,10 @@ impl FinishedRun {
             producers: ProducerRecord::all(cell, &summary),
             formulas: FormulaRecord::all(cell, &summary),
             checks,
+            meets_condition: cell
+                .condition
+                .as_ref()
+                .and_then(|condition| condition.is_met(&summary)),
             reported_bugs: summary.reported_bugs.iter().chain(suspects).collect(),
             lower_bounds: lower_bounds.map(|metric| metric.id).collect(),
             longer_duration_s,
@@ -202,6 +206,9 @@ pub struct RunRecord {
     pub formulas: Vec<FormulaRecord>,
     /// The checks of the run's properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
+    /// Whether the run meets the condition of `--where`; `None` without one, or if the run does not decide it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) meets_condition: Option<bool>,
     /// The bugs that the brokers' state has shown, although they violate no guarantee.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) reported_bugs: Vec<Defect>,

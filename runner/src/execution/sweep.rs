@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_scenarios::{Axis, VaryError};
+use isrlab_scenarios::{Axis, RunCondition, VaryError};
 
 use crate::execution::folder::CommandKind;
 use crate::execution::seed_trial::TEST_SEEDS;
@@ -50,9 +50,11 @@ impl Plan {
     /// Returns the `isrlab sweep` that repeats all runs.
     pub fn sweep_command(&self) -> String {
         self.command(&[
-            options("--vary", self.axes.iter().map(Axis::source_text)),
+            options("--vary", self.varied_axes().iter().map(Axis::source_text)),
+            options("--find", self.searched_range()),
+            options("--where", self.condition().map(RunCondition::text)),
             options("--seed", [self.seeds.first]),
-            options("--seeds", [self.seeds.count]),
+            options("--seeds", self.find.is_none().then_some(self.seeds.count)),
             self.gate_options(),
             options(
                 "--plot",

@@ -29,7 +29,9 @@ impl Status {
     fn of(result: Observed, excuse: Option<Excuse>) -> Status {
         match (result, excuse) {
             (Observed::Held, _) => Status::Held,
-            (Observed::Violated(_), None | Some(Excuse::AllowedBySettings)) => Status::Violated,
+            (Observed::Violated(_), None | Some(Excuse::AllowedBySettings | Excuse::Sought)) => {
+                Status::Violated
+            }
             (Observed::Violated(_) | Observed::Noted, _) | (_, Some(Excuse::AllowedByName)) => {
                 Status::Allowed
             }

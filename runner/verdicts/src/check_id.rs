@@ -212,6 +212,12 @@ facts! {
     RecoveryUntested, Premise, "no run tested recovery";
     NothingAcknowledged, Completion, "no record was acknowledged";
     NoFaultHadEffect, Completion, "no fault had an effect";
+    // `isrlab sweep --find`.
+    ThresholdKnown, Completion, "the search for a threshold has an answer";
+    SeveralThresholds, Completion, "the runs show more than one threshold";
+    ThresholdUnclear, Completion, "the runs do not show whether the range has a threshold";
+    ConditionUndecided, Premise, "some runs could not decide the condition, and count as not meeting it";
+    NoValuePasses, Premise, "new seeds did not all pass at any value that was tried";
     // `isrlab check`.
     SearchesAgree, SelfCheck, "the searches agree";
     SearchesComplete, Completion, "all searches are complete";

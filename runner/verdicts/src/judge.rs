@@ -51,6 +51,11 @@ pub enum Source {
     /// A simulation of the scenario as it is written.
     #[default]
     Simulation,
+    /// A simulation of `sweep --find`, which goes beyond what the cluster can bear on purpose.
+    ThresholdSearch {
+        /// Whether its condition is that a run fails. That includes the violation of a required property.
+        seeks_failure: bool,
+    },
     /// A simulation with random faults. Known bugs are findings there.
     Fuzzer,
     /// A simulation with faults of `isrlab worst`. Its table marks a run that depends on something not simulated.
@@ -84,6 +89,8 @@ pub enum Excuse {
     KnownRisk,
     /// Kafka promises nothing with these settings, and the command is no test or has [such faults](AllowedLosses).
     AllowedBySettings,
+    /// The run would fail, but it belongs to a search for a threshold.
+    Sought,
 }
 
 /// The result of [`judge`].
@@ -107,6 +114,11 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
     let fails_on_losses = is_test && matches!(losses, None | Some(AllowedLosses::FailTests));
     let is_unavoidable =
         losses == Some(AllowedLosses::FailNothing) && observation.allowing_settings.is_some();
+    let is_search = matches!(policy.source, Source::ThresholdSearch { .. });
+    let seeks_failure = policy.source
+        == Source::ThresholdSearch {
+            seeks_failure: true,
+        };
     let is_required = policy.gate.demands(observation);
     let is_allowed = || policy.gate.allows(observation);
 
@@ -115,6 +127,7 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (Noted, _) => (Tolerated, None),
 
         (Violated(_), SelfCheck) => (Bug, None),
+        (Violated(_), _) if is_required && seeks_failure => (Tolerated, Some(Excuse::Sought)),
         (Violated(_), _) if is_required => (Failed, None),
         (Violated(_), Guarantee) if is_real => (Failed, None),
         (Violated(_), Probe) => (Passed, Some(Excuse::Expected)),
@@ -129,9 +142,11 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (Violated(_), Expectation) if is_unavoidable => {
             (Tolerated, Some(Excuse::AllowedBySettings))
         }
+        (Violated(_), _) if is_search => (Tolerated, Some(Excuse::Sought)),
         (Violated(_), _) => (Failed, None),
 
         (NotPromised, _) if is_required => (Incomplete, None),
+        (NotTested(_), Start) if is_search => (Skipped, None),
         (NotTested(_), Start) => (NothingRan, None),
         (NotTested(_), Completion) => (Incomplete, None),
         (NotPromised | NotTested(Gap::Inapplicable), _)
@@ -144,6 +159,9 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
             (Passed, Some(Excuse::AllowedByName))
         }
         (NotTested(_), _) if is_allowed() => (Tolerated, Some(Excuse::AllowedByName)),
+        (NotTested(_), _) if is_search && policy.strictness != Strictness::Strict => {
+            (Skipped, None)
+        }
         (NotTested(_), _) if is_test => (Incomplete, None),
         (NotTested(_), _) => (Skipped, None),
     };
@@ -237,6 +255,39 @@ mod tests {
         for foreseen in [Foreseen::No, Foreseen::Expected, Foreseen::KnownRisk] {
             let got = outcomes(Guarantee, Violated(foreseen), &required, Source::Simulation);
             assert_eq!(got, [Failed; 3]);
+        }
+    }
+
+    #[test]
+    fn a_search_for_a_threshold_fails_only_for_what_it_does_not_seek() {
+        let required = gate(&["p"], &[]);
+        let (condition, failure) = (false, true);
+        for (kind, result, gate, seeks_failure, wanted) in [
+            (
+                Guarantee,
+                VIOLATED,
+                &Gate::default(),
+                condition,
+                [Tolerated; 3],
+            ),
+            (Guarantee, VIOLATED, &required, condition, [Failed; 3]),
+            (Guarantee, VIOLATED, &required, failure, [Tolerated; 3]),
+            (SelfCheck, VIOLATED, &required, failure, [Bug; 3]),
+            (
+                Settling,
+                UNTESTED,
+                &required,
+                failure,
+                [Skipped, Skipped, Incomplete],
+            ),
+        ] {
+            let got = outcomes(
+                kind,
+                result,
+                gate,
+                Source::ThresholdSearch { seeks_failure },
+            );
+            assert_eq!(got, wanted, "{kind:?}, {result:?}");
         }
     }
 

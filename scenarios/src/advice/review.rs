@@ -231,11 +231,18 @@ impl Scenario {
         axes: &[Axis],
         needed: fn(&Axis) -> usize,
     ) -> impl Iterator<Item = Scenario> {
-        let cell_count = axes.iter().map(needed).max().unwrap_or(0);
-        let cells = (0..cell_count).filter_map(|index| {
-            let point = axes
+        let reviewed = axes
+            .iter()
+            .map(|axis| (axis, axis.reviewed()))
+            .collect_vec();
+        let counts = reviewed
+            .iter()
+            .map(|(axis, values)| needed(axis).min(values.len()));
+        let cell_count = counts.max().unwrap_or(0);
+        let cells = (0..cell_count).filter_map(move |index| {
+            let point = reviewed
                 .iter()
-                .map(|axis| (axis, index.min(axis.values().len() - 1)));
+                .map(|(axis, values)| (*axis, values[index.min(values.len() - 1)]));
             self.at(&point.into_iter().collect::<Vec<_>>()).ok()
         });
         cells.chain(axes.is_empty().then(|| self.clone()))

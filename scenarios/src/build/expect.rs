@@ -33,8 +33,8 @@ use crate::document::Location;
 use crate::document::expression::parse;
 use crate::document::expression::words;
 use crate::expect::{
-    ChangeSeries, EventCheck, Expectation, ExpectationTest, ParsedCondition, RunQuantity,
-    SampleCheck, SampleQuantity, SampleScope,
+    ChangeSeries, EventCheck, Expectation, ExpectationTest, ParsedCondition, RunCondition,
+    RunQuantity, SampleCheck, SampleQuantity, SampleScope,
 };
 use crate::file::part::{ScenarioPart, Subject};
 use crate::file::{Duration, Expect, ExpectedEvents, PartitionChange, ScenarioFile};
@@ -361,13 +361,7 @@ impl CheckBuilder<'_> {
         let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
         let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
         let condition = self.holds(text, metric_names(), help)?;
-        if let Some(name) = condition.contradiction() {
-            return self.at.refuse(
-                "holds",
-                format!("is false for every value of {name}"),
-                "a lower limit that is not above the upper one",
-            );
-        }
+        check_can_hold(&condition, self.at.entry("holds"))?;
 
         let of = self.table.of.as_deref();
         let subset = of
@@ -705,6 +699,27 @@ impl CheckBuilder<'_> {
         }
         let first_leader = replicas[0];
         Ok(ChangeSeries::new(events.clone(), first_leader))
+    }
+}
+
+/// Parses a condition on metrics that must be able to hold and to fail.
+pub(crate) fn run_condition(text: &str, at: &Location) -> Result<RunCondition, Problem> {
+    let condition = condition(text, metric_names(), at)?;
+    check_can_hold(&condition, at)?;
+    if condition.is_always_true(None) {
+        let problem = at.problem("is true for every possible value");
+        return Err(problem.accepted("a condition such as isr_shrinks > 0"));
+    }
+    Ok(RunCondition(condition))
+}
+
+/// Refuses a condition whose limits leave no value for a metric.
+fn check_can_hold(condition: &ParsedCondition<RunQuantity>, at: &Location) -> Result<(), Problem> {
+    match condition.contradiction() {
+        Some(name) => Err(at
+            .problem(format!("is false for every value of {name}"))
+            .accepted("a lower limit that is not above the upper one")),
+        None => Ok(()),
     }
 }
 

@@ -52,7 +52,7 @@ mod topics;
 
 use std::collections::{BTreeSet, HashSet};
 
-pub(crate) use expect::{Origin, check_formula_names};
+pub(crate) use expect::{Origin, check_formula_names, run_condition};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
 use isrlab_sim::engine::{SimDuration, SimTime};

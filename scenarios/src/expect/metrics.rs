@@ -90,7 +90,7 @@ impl ParsedCondition<RunQuantity> {
     }
 
     /// Whether the condition is true for every value that its metrics can have under `given`.
-    pub(super) fn is_always_true(&self, given: Option<&Self>) -> bool {
+    pub(crate) fn is_always_true(&self, given: Option<&Self>) -> bool {
         let premise = given.map(|given| &given.expression);
         is_always_true(&self.expression, premise, |quantity| {
             match quantity.metric() {

@@ -19,6 +19,7 @@
 //!
 //! Overrides that change a built-in scenario *drop* its expectations. These stay in the list, but are not evaluated.
 
+mod condition;
 mod events;
 mod margin;
 mod measurement;
@@ -26,6 +27,7 @@ mod metrics;
 mod observer;
 mod sample;
 
+pub use condition::RunCondition;
 pub(crate) use events::{ChangeSeries, EventCheck};
 use isrlab_protocol::Profile;
 use isrlab_protocol::expression::{Expression, Operator};

@@ -8,9 +8,22 @@ use isrlab_sim::history::PartitionViolation;
 use isrlab_sim::summary::{MetricId, RunSummary, Subset};
 
 use super::Scenario;
-use crate::expect::{Expectation, ExpectationObserver, ExpectationResult, ExpectationTest};
+use crate::build::run_condition;
+use crate::expect::{
+    Expectation, ExpectationObserver, ExpectationResult, ExpectationTest, RunCondition,
+};
+use crate::text::diagnostic::LoadError;
 
 impl Scenario {
+    /// Parses the argument of an `option` as a condition on the metrics of a run, like `holds`.
+    ///
+    /// # Errors
+    /// If it has a mistake, or has the same result for every run.
+    pub fn condition(&self, text: &str, option: &str) -> Result<RunCondition, LoadError> {
+        run_condition(text, &self.blueprint.root)
+            .map_err(|problem| problem.in_argument(option, text))
+    }
+
     /// Whether the scenario expects `violation`, which occurred in the run that `summary` describes. An expectation
     /// counts even if a [demonstration](Scenario::is_demonstration) has dropped it.
     ///

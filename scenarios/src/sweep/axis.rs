@@ -21,6 +21,8 @@ pub struct Axis {
     values: Vec<AxisValue>,
     column: String,
     unit: Option<ColumnUnit>,
+    /// Whether a search tries only some of its many values.
+    is_searched: bool,
 }
 
 /// The unit of the numbers in the column of an axis.
@@ -95,6 +97,24 @@ impl Axis {
     pub fn unit(&self) -> Option<ColumnUnit> {
         self.unit
     }
+
+    /// Marks the axis as the values of the range of `--find` that was `given`.
+    pub(super) fn searched(self, given: &str) -> Self {
+        Axis {
+            source_text: given.trim().to_owned(),
+            is_searched: true,
+            ..self
+        }
+    }
+
+    /// Returns the indexes of the values that a review of the scenario loads. Of a searched range, those are its ends.
+    pub(crate) fn reviewed(&self) -> Vec<usize> {
+        if self.is_searched {
+            vec![0, self.values.len() - 1]
+        } else {
+            (0..self.values.len()).collect()
+        }
+    }
 }
 
 /// The reason why a text is not an [`Axis`].
@@ -141,6 +161,7 @@ impl FromStr for Axis {
             values,
             column,
             unit,
+            is_searched: false,
         })
     }
 }
@@ -255,7 +276,7 @@ fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeErro
 }
 
 /// Parses one end of a range. Fails if it is a number with a wrong unit, such as `400KB`.
-fn range_end(key: &str, text: &str) -> Result<Quantity, RangeError> {
+pub(super) fn range_end(key: &str, text: &str) -> Result<Quantity, RangeError> {
     let quantity = Quantity::of(key, text);
     if quantity != Quantity::Text || !text.starts_with(|c: char| c.is_ascii_digit()) {
         return Ok(quantity);

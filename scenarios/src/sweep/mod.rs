@@ -5,8 +5,10 @@
 mod axis;
 mod quantity;
 mod range;
+mod searched;
 
 pub use axis::{Axis, AxisValue, ColumnUnit, VaryError};
+pub use searched::SearchedRange;
 
 /// The `[sweep]` table.
 #[derive(Clone, Debug, PartialEq)]

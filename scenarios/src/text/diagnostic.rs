@@ -153,6 +153,18 @@ impl Problem {
         self
     }
 
+    /// Returns the error for a mistake in `text`, which is the argument of an `option` and no layer.
+    pub(crate) fn in_argument(self, option: &str, text: &str) -> LoadError {
+        let range = self.part.map_or(0..text.len(), |(_, range)| range);
+        let sources = Sources(vec![crate::Layer::scenario(option, text)]);
+        LoadError(Box::new(Diagnostic {
+            file: option.to_owned(),
+            key: String::new(),
+            snippet: sources.snippet(range.into()),
+            ..*self.diagnostic
+        }))
+    }
+
     /// Looks up the file, the position and the source line of the mistake.
     pub(crate) fn resolve(self, sources: &Sources) -> LoadError {
         let Problem {

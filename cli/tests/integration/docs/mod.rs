@@ -4,6 +4,7 @@ mod findings;
 mod kafka_19996;
 mod links;
 mod method;
+mod onset;
 mod page;
 mod readme;
 mod testing_guide;

@@ -44,7 +44,11 @@ struct Command {
 impl Command {
     fn parse(code: &str, is_inline: bool, exit_code: i32) -> Option<Self> {
         let code = unwrapped(code).replace("cargo run -- ", "isrlab ");
-        let (line, file) = code.split_once(" > ").unwrap_or((code.as_str(), ""));
+        // A condition in quotes has that sign too.
+        let redirection = code
+            .rsplit_once(" > ")
+            .filter(|(_, file)| !file.contains('\''));
+        let (line, file) = redirection.unwrap_or((code.as_str(), ""));
         let arguments = line.strip_prefix("isrlab ")?;
         let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
         let has_placeholder = arguments.split(' ').any(is_placeholder);

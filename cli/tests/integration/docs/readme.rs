@@ -6,6 +6,7 @@ use isrlab_runner::{Plan, PlanResults, cores, parallel, run_unobserved};
 use snapbox::{assert_data_eq, file};
 
 use super::links::pages;
+use super::onset;
 use super::page::{PageRunner, parse_commands};
 use crate::cases::run_in;
 use crate::common::{Lab, root, unwrapped};
@@ -44,7 +45,10 @@ fn the_readme_works() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_pages_on_the_four_models_work() {
-    let mut runner = PageRunner::new(&[("isrlab check isr", "--junit survey.xml")]);
+    let mut runner = PageRunner::new(&[
+        ("isrlab check isr", "--junit survey.xml"),
+        (onset::COMMAND, "--duration 1s"),
+    ]);
     follow_findings_on_isr(&mut runner);
     follow_findings_on_lags(&mut runner);
     follow_findings_on_timestamps(&mut runner);
@@ -380,40 +384,6 @@ fn the_guide_to_your_cluster_works() {
     );
 }
 
-/// The request rate at which the old rule begins to remove followers: ln(T / r) / r, where T is 10 s.
-fn first_removal_rate(round_trip_ms: f64) -> f64 {
-    (10_000.0 / round_trip_ms).ln() / round_trip_ms * 1_000.0
-}
-
-/// The benchmark's sweep has longer round trips than the map, and a finer grid.
-#[test]
-#[ignore = "a large sweep: .ci/full searches"]
-fn removals_begin_between_half_of_the_formulas_rate_and_all_of_it() {
-    let text = include_str!("../../../benches/workloads/map.toml");
-    let (plan, results) = sweep_of(text, "map");
-    let [intervals_ms, latencies_ms] = [0, 1].map(|key| {
-        plan.axes[key]
-            .values()
-            .iter()
-            .flat_map(|value| value.number())
-            .collect::<Vec<_>>()
-    });
-    let old_rule = results
-        .cells
-        .iter()
-        .filter(|cell| plan.profile(cell.cell).name() == "pre-4485");
-    for (column, latency_ms) in latencies_ms.iter().enumerate() {
-        let cells = old_rule.clone().skip(column).step_by(latencies_ms.len());
-        let observed = cells
-            .zip(&intervals_ms)
-            .filter(|(cell, _)| cell.metric(isrlab_runner::Statistic::SHRUNK).mean() > Some(0.5))
-            .map(|(_, interval_ms)| 1_000.0 / interval_ms)
-            .fold(f64::INFINITY, f64::min);
-        let ratio = observed / first_removal_rate(2.0 * latency_ms);
-        assert!((0.5..=1.0).contains(&ratio), "{latency_ms} ms: {ratio}");
-    }
-}
-
 fn sweep_of(text: &str, name: &str) -> (Plan, PlanResults) {
     let scenario = isrlab_scenarios::Scenario::parse(text, name).unwrap();
     let plan = Plan::replay(scenario, name);
@@ -463,15 +433,13 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
             (0..3).all(|region| regions.contains(&region)),
             "{round_trip} ms: {regions:?}"
         );
-        let predicted = first_removal_rate(round_trip);
+        let predicted = onset::predicted_rate(round_trip);
         let observed = rates[regions.iter().position(|region| *region > 0).unwrap()];
         println!("{round_trip} ms: removals from {observed:.0} requests/s, formula {predicted:.0}");
-        // The formula is the rate at which a follower is caught up N = 1 times within T. A run has 20 chances
-        // for a removal, each of probability e^(−N), so half of the runs have one at N = ln(20 / ln 2) = 3.4.
-        // That is at 0.78 to 0.85 of the formula's rate, or up to 0.9 with varying round trips. The next rate
-        // of the grid is up to 1.43 times higher. The band is 0.78 to 1.29.
+        // Three seeds can show removals 10 % early, and the next rate of the grid is up to 1.43 times higher.
+        // Varying round trips add up to 6 %.
         assert!(
-            (0.78..=1.29).contains(&(observed / predicted)),
+            (0.9..=1.5).contains(&(observed / predicted)),
             "{round_trip} ms: {observed}, {predicted}"
         );
         let below = rates.iter().rposition(|rate| *rate < predicted).unwrap();

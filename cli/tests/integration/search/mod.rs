@@ -1,5 +1,6 @@
 //! The commands with many runs: `sweep`, `worst`, `fuzz` and `shrink`.
 
+mod find;
 mod fuzz;
 mod parts;
 mod shrink;

@@ -8,6 +8,9 @@ use crate::common::{Got, Lab, SMALL};
 
 const REPLAY: &str = "replay s.toml --seeds 10 --profile pre-4485 --profile kafka-4.4 --out out";
 const SWEEP: &str = "sweep s.toml --seeds 20 --vary link.follower.latency=1ms,9ms --out out";
+#[cfg(unix)]
+const FIND: &str =
+    "sweep s.toml --find producer.p.record.bytes=1..2MiB --where records_failed>0 --out out";
 /// Each profile has two batches.
 #[cfg(unix)]
 const FUZZ: &str = "fuzz f.toml --seeds 200 --no-shrink --out out";
@@ -101,7 +104,7 @@ fn assert_continues(lab: &Lab, line: &str, runs_saved: usize, (whole, wanted): &
 #[cfg(unix)]
 fn replays_and_sweeps_continue_after_a_signal() {
     // `damaged_parts_are_done_again` kills a replay, and `a_part_with_a_changed_digit_is_done_again` a sweep.
-    for line in [REPLAY, SWEEP] {
+    for line in [REPLAY, SWEEP, FIND] {
         let lab = lab();
         interrupt(&lab, line, "-INT", "out").code(3);
         assert_continues(

@@ -158,12 +158,17 @@ impl CellMarks {
             ));
         }
 
-        let highest = share(wilson_interval(0, seeds)?.high);
-        Some(format!(
-            "If {} seeds pass, up to {highest} of all seeds may still fail (95 % confidence).",
-            count(seeds)
-        ))
+        remaining_failures(seeds)
     }
+}
+
+/// Says how many other seeds can fail although these passed.
+pub(super) fn remaining_failures(seeds: u64) -> Option<String> {
+    let highest = share(wilson_interval(0, seeds)?.high);
+    Some(format!(
+        "If {} seeds pass, up to {highest} of all seeds may still fail (95 % confidence).",
+        count(seeds)
+    ))
 }
 
 /// Whether a check is an expectation on a metric. If it has failed, that metric must be the reason.

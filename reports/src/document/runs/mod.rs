@@ -23,6 +23,7 @@ mod real;
 mod search;
 mod story;
 mod subjects;
+mod thresholds;
 mod timestamps;
 mod worst;
 
@@ -46,6 +47,7 @@ use crate::grid::Grid;
 use crate::group::grouped;
 use crate::human::{self, counted};
 use crate::run_log::{Details, RunDetails};
+use crate::threshold::Thresholds;
 
 /// More profiles than this are counted, not named.
 const NAMED_MAX: usize = 3;
@@ -102,6 +104,10 @@ pub fn sweep(
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
+    if let Some(found) = Thresholds::of(results) {
+        return thresholds::build(found, figures, folder);
+    }
+
     let plan = &results.plan;
     let grid = Grid::new(results);
     let mut table = if plan.axes.is_empty() {

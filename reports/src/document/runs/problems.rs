@@ -143,7 +143,7 @@ fn detailed_excuse(results: &PlanResults, total: &CheckTotal) -> String {
 fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
     let check = &total.check;
     match check.excuse {
-        None => "",
+        None | Some(Excuse::Sought) => "",
         Some(Excuse::AllowedByName) if results.plan.gate.allows(check) => {
             ", which is allowed by --allow"
         }
@@ -206,7 +206,8 @@ pub(super) fn which_cells(results: &PlanResults, group: &Group<'_>) -> String {
 
     // Only a problem has the line `got`, which names a single combination.
     let has_evidence = !group.check().kind.is_harm() && group.outcome().needs_attention();
-    if plan.axes.is_empty() || (group.totals.len() == 1 && has_evidence) {
+    // The number of cells says nothing if a search has chosen them.
+    if plan.axes.is_empty() || plan.find.is_some() || (group.totals.len() == 1 && has_evidence) {
         return under;
     }
     format!(" in {}{under}", counted(group.totals.len(), "combination"))

@@ -1,0 +1,156 @@
+//! `sweep --find`. The unit tests of `runner/src/search/threshold` count how often its intervals cover.
+
+use crate::common::{Got, Lab, unwrapped};
+
+/// A producer with a constant rate, whose runs are nearly the same in all seeds.
+const STEP: &str = "title = 'step'
+duration = '300ms'
+brokers = 1
+compare = ['kafka-4.4']
+topic = [{ name = 't', replicas = [1] }]
+producer = [{ name = 'p', rate = '20/s', acks = 1, record.bytes = 500 }]
+";
+const SIZE: &str = "--find producer.p.max.request.size=100..2000";
+
+fn sweep(lab: &Lab, options: &str) -> Got {
+    lab.write("s.toml", STEP);
+    lab.run_line(&format!("isrlab sweep s.toml {options}"))
+}
+
+#[test]
+fn a_step_lies_between_two_values_of_the_key() {
+    let lab = Lab::new();
+    let options = "--where 'records_failed > 0' --vary producer.p.record.bytes=300,600";
+    let got = sweep(&lab, &format!("{SIZE} {options} --out out --junit out.xml")).code(0);
+    assert!(got.verdict().starts_with("Done. "), "{}", got.shown());
+    assert!(!lab.read("out.xml").contains("<failure"));
+    assert!(lab.read("out/thresholds.svg").contains("Bands are"));
+
+    let rows = lab.rows("out/thresholds.csv");
+    assert_eq!(rows.len(), 2);
+    for row in rows {
+        let number = |ending: &str| -> u32 {
+            let column = format!("producer.p.max.request.size{ending}");
+            row[&column].parse().unwrap()
+        };
+        assert_eq!(row["result"], "falling");
+        assert_eq!(
+            (number("_low"), number("_high")),
+            (number(""), number("") + 1)
+        );
+
+        // Ordinary runs confirm both sides.
+        let record = format!(
+            "--set producer.p.record.bytes={}",
+            row["producer.p.record.bytes"]
+        );
+        let sizes = format!(
+            "--vary producer.p.max.request.size={},{}",
+            number("_low"),
+            number("_high")
+        );
+        sweep(&lab, &format!("{record} {sizes} --out sides")).code(0);
+        let runs = lab.rows("sides/summary.csv");
+        let has_failed = runs.iter().map(|run| run["records_failed"] != "0");
+        assert_eq!(has_failed.collect::<Vec<_>>(), [true, false]);
+    }
+}
+
+#[test]
+fn without_a_condition_it_names_a_value_at_which_new_seeds_pass() {
+    let lab = Lab::new();
+    let expect = "expect = [{ that = 'few records', holds = 'records_offered <= 10' }]";
+    lab.write("t.toml", format!("{STEP}{expect}"));
+    let line = "isrlab sweep t.toml --find producer.p.rate=0/s..100/s --no-files --format json";
+    let results = lab.run_line(line).code(0).json();
+    assert_eq!(results["verdict"], "Done.");
+
+    // A run has 11 records in every seed from 11 / 300 ms on, and in none up to 10 / 300 ms.
+    let threshold = &results["thresholds"][0];
+    let number = |value: &serde_json::Value| value.as_f64().unwrap();
+    assert!(
+        (33.4..36.6).contains(&number(&threshold["value"])),
+        "{threshold}"
+    );
+    let passing = &threshold["passing"];
+    assert!(
+        (32.5..33.6).contains(&number(&passing["value"])),
+        "{threshold}"
+    );
+
+    let (rate, first) = (&passing["value"], &passing["seeds"]["first"]);
+    let options = format!("--set producer.p.rate={rate}/s --seed {first} --seeds 50");
+    lab.run_line(&format!("isrlab sweep t.toml {options} --no-files"))
+        .code(0);
+}
+
+#[test]
+fn no_threshold_and_several_give_no_number() {
+    let lab = Lab::new();
+    for (condition, code, result, text) in [
+        ("records_offered > 1000", 0, "never", "not up to 100/s"),
+        ("records_offered < 1000", 0, "always", "at every value"),
+        (
+            "records_offered > 5 && records_offered < 15",
+            3,
+            "several",
+            "more than one threshold",
+        ),
+        (
+            "reported_lag_max > 5",
+            3,
+            "unclear",
+            "could not decide the condition",
+        ),
+    ] {
+        let options = format!("--find producer.p.rate=10/s..100/s --where '{condition}' --out out");
+        let got = sweep(&lab, &options).code(code);
+        assert!(unwrapped(&got.out).contains(text), "{}", got.shown());
+
+        let row = &lab.rows("out/thresholds.csv")[0];
+        assert_eq!(row["result"], result);
+        for ending in ["", "_low", "_high"] {
+            assert_eq!(row[&format!("producer.p.rate_per_s{ending}")], "");
+        }
+    }
+}
+
+#[test]
+fn a_range_from_zero_begins_at_the_first_value_that_the_key_accepts() {
+    let options = "--find replica.lag.time.max.ms=0..30s --where 'isr_shrinks > 0' --no-files";
+    sweep(&Lab::new(), options)
+        .code(0)
+        .out_has("There is no threshold from 500 ms to 30 s.");
+}
+
+#[test]
+fn bad_ranges_and_conditions_are_refused() {
+    let lab = Lab::new();
+    for (options, message) in [
+        (
+            "--find producer.p.rate=9/s..1/s",
+            "--find producer.p.rate=9/s..1/s: does not rise",
+        ),
+        (
+            "--find producer.p.rate=1..9",
+            "--find: producer.p.rate: is an integer",
+        ),
+        ("--find nothing=1..9", "--find: nothing: cannot be set"),
+        (
+            "--find brokers=1..3 --vary brokers=1,2",
+            "both --find and --vary",
+        ),
+        ("--find brokers=1..3 --seeds 5", "cannot be used with"),
+        (
+            "--find brokers=1..3 --where 'isr_shrink > 0'",
+            "did you mean \"isr_shrinks\"",
+        ),
+        (
+            "--find brokers=1..3 --where 'isr_shrinks >= 0'",
+            "--where: is true for every",
+        ),
+        ("--where 'isr_shrinks > 0'", "--find <KEY=LOW..HIGH>"),
+    ] {
+        sweep(&lab, options).code(2).err_has(message);
+    }
+}

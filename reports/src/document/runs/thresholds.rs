@@ -1,0 +1,146 @@
+//! The document of `sweep --find`.
+
+use isrlab_runner::folder::Folder;
+use isrlab_runner::threshold::{Answer, Direction, PASSING_SEEDS, Threshold};
+use itertools::{Itertools, chain};
+
+use super::{
+    background, caveats, cells, changed_bugs, checks, document, further_figures, problems,
+    profiles, reproduce, same_bytes,
+};
+use crate::document::{Block, Document, Headline, Section, TableBuilder};
+use crate::figure::Figure;
+use crate::grid::AxisQuantity;
+use crate::human::{self, counted};
+use crate::threshold::Thresholds;
+
+/// Builds the document. It answers a question, so it lists only the checks that did not hold.
+pub(super) fn build(
+    thresholds: Thresholds<'_>,
+    figures: &[Figure],
+    folder: Option<&Folder>,
+) -> Document {
+    let results = thresholds.results;
+    let mut problems = checks::problems(results);
+    // The far end of a range harms clients on purpose, and no expectation would make the search fail on that.
+    problems.retain(|problem| !problem.main.check().kind.is_harm());
+    let sections = vec![
+        Section::new("thresholds", "Thresholds", answers(thresholds)).without_title_in_text(),
+        Section::new("passing", "Values that pass", passing(thresholds)).without_title_in_text(),
+        further_figures(figures),
+        background(results),
+        reproduce(results, &same_bytes()),
+    ];
+
+    let mut document = document(results, &problems, scope(thresholds), sections, folder);
+    document.figure = figures.first().map(Block::from);
+    document.caveats.extend(caveats(results));
+    document.checks = problems::entries(results, &problems, problems::simulated_runs);
+    document.data["thresholds"] = thresholds.json();
+    if !results.outcome().fails_command() {
+        document.verdict = Some(Headline {
+            is_exploration: true,
+            ..Headline::new(results.outcome(), "")
+        });
+    }
+    document
+}
+
+/// Says what ran, such as `2 profiles, 3 values of link.follower.latency, 440 runs`.
+fn scope(thresholds: Thresholds<'_>) -> String {
+    let results = thresholds.results;
+    let plan = &results.plan;
+    let keys = plan.varied_axes().iter().map(|axis| {
+        let values = counted(axis.values().len(), "value");
+        format!("{values} of {}", axis.key())
+    });
+    let runs = counted(results.runs_finished, "run");
+    chain!([profiles(plan) + &changed_bugs(plan)], keys, [runs]).join(", ")
+}
+
+/// Returns the table of thresholds, between its heading and the notes on how to read it.
+fn answers(thresholds: Thresholds<'_>) -> Vec<Block> {
+    let all = &thresholds.results.thresholds;
+    let predicate = thresholds.predicate();
+    let side = |threshold: &Threshold| match threshold.answer? {
+        Answer::Found { direction, .. } if direction == Direction::Rising => Some("above"),
+        Answer::Found { .. } => Some("below"),
+        _ => None,
+    };
+    let sides = all.iter().filter_map(side).unique().collect_vec();
+
+    let heading = format!(
+        "The {} at which half of the seeds {predicate}, with its 95 % interval:",
+        thresholds.axis().key()
+    );
+    let table = table(thresholds, "Thresholds", |threshold| {
+        match side(threshold).filter(|_| sides.len() > 1) {
+            Some(side) => format!("{} and {side}", thresholds.text(threshold)),
+            None => thresholds.text(threshold),
+        }
+    });
+
+    let note = match sides[..] {
+        [side] => format!("Most seeds {predicate} at that value and {side}."),
+        [] if all.iter().all(has_no_threshold) => {
+            let [low, high] = [0, thresholds.last_value()].map(|value| thresholds.value(value));
+            format!("There is no threshold from {low} to {high}.")
+        }
+        _ => String::new(),
+    };
+    vec![Block::Note(heading), table, Block::Note(note)]
+}
+
+fn has_no_threshold(threshold: &Threshold) -> bool {
+    matches!(threshold.answer, Some(Answer::Never | Answer::Always))
+}
+
+/// Returns the table of the values at which new seeds passed; nothing without any.
+fn passing(thresholds: Thresholds<'_>) -> Vec<Block> {
+    let mut all = thresholds.results.thresholds.iter();
+    if all.all(|threshold| threshold.passing.is_none()) {
+        return Vec::new();
+    }
+
+    let heading = format!("The nearest value at which {PASSING_SEEDS} new seeds pass:");
+    let table = table(thresholds, "Values that pass", |threshold| {
+        threshold.passing.map_or("–".to_owned(), |(value, seeds)| {
+            let seeds = human::seeds(seeds.first, seeds.count);
+            format!("{} ({seeds})", thresholds.value(value))
+        })
+    });
+    let caveat = cells::remaining_failures(PASSING_SEEDS).map(Block::Note);
+    chain!([Block::Note(heading), table], caveat).collect()
+}
+
+/// Builds a table with a row for each combination of the varied keys, and a column for each profile.
+/// Without such keys, each profile has a row.
+fn table(thresholds: Thresholds<'_>, caption: &str, text: impl Fn(&Threshold) -> String) -> Block {
+    let plan = &thresholds.results.plan;
+    if plan.varied_axes().is_empty() {
+        let mut table = TableBuilder::new(caption, &thresholds.results.thresholds);
+        table.text("profile", |threshold| plan.profile(threshold.cell).name());
+        table.text(thresholds.axis().key(), |threshold| text(threshold));
+        return table.build();
+    }
+
+    let rows = plan.first_cells().step_by(plan.profiles.len());
+    let mut table = TableBuilder::new(caption, rows);
+
+    for (index, axis) in plan.varied_axes().iter().enumerate() {
+        let key = AxisQuantity::new(axis, &plan.scenario.file().producers);
+        // The key is the clearest title, unless the values are shown as another quantity.
+        let title = match key.converted_column {
+            Some(_) => &key.title,
+            None => axis.key(),
+        };
+        table.text(title, |&cell| {
+            let (_, value) = plan.point(cell)[index];
+            key.values[value].clone()
+        });
+    }
+    for (index, profile) in plan.profiles.iter().enumerate() {
+        table.text(profile.name(), |&cell| text(thresholds.at(cell + index)));
+    }
+    table.build()
+}
