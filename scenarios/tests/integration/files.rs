@@ -107,6 +107,8 @@ fn recordings_from_pandas_and_spreadsheets_equal_a_clean_one() {
         "\"Load, by time;\n\n,\ntime_s,records\n,\n0.5,1\n \n1.25,4000\n,\n",
         "time_s,,records,note,\n0.5,,1,,\n1.25,,4000,\n",
         ",Unnamed: 0,time_s,records\n0,7,0.5,1\n1,8,,\n2,9,1.25,4000\n",
+        "\"Time\n(s)\",records\n0.5,1\n1.25,4000\n",
+        "Time, s;# records\n0,5;1\n1,25;4000\n",
         " Records , \"Time (µs)\"\n1, \"500000\"\n4000, 1250000.0000000002\n",
     ] {
         assert_eq!(arrivals(csv), clean, "{csv:?}");
@@ -124,6 +126,20 @@ fn recordings_from_pandas_and_spreadsheets_equal_a_clean_one() {
         arrivals("time_ms\n500\n2000\n")
     );
     assert_eq!(arrivals("time_s\n1.250\n"), arrivals("time_ms\n1250\n"));
+}
+
+#[test]
+fn other_columns_do_not_change_a_recording() {
+    for csv in [
+        "Time (s),time_ms,records,#records\n9,3,2,9\n",
+        "records,\"a\nb\",time_ms,note\n2,9,3,\n",
+        "time_ms,records,key\n3,2,\0\n",
+    ] {
+        let scenario = recorded(csv.as_bytes()).unwrap_or_else(|error| panic!("{error}"));
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
+        let clean = arrivals("time_ms,records\n3,2\n");
+        assert_eq!(spec.producers[0].arrivals, clean, "{csv:?}");
+    }
 }
 
 #[test]
@@ -214,6 +230,9 @@ fn wrong_recordings_are_named_with_their_line() {
             "a number with a comma needs quotes",
         ),
         (b"times\n1\n", "arrivals.csv:1: has no column with a time"),
+        (b"time,ms\n1,2\n", "has no column with a time"),
+        (b"Time (?s)\n1\n", "has no column with a time"),
+        (b"Time (\xb5s)\n1\n", "save it as CSV in UTF-8"),
         (b"records\n1\n", "arrivals.csv:1: has no column with a time"),
         (
             b"time_ms,time_s\n1,1\n",

@@ -102,7 +102,7 @@ enum FileError {
     TooLarge,
     #[error(" is not text in UTF-8, or in UTF-16 with a byte order mark; save it as CSV in UTF-8")]
     NotText,
-    #[error("1: has no column with a time, and neither have the next lines")]
+    #[error("1: has no column with a time, and neither do the lines after it")]
     NoHeader,
     #[error(" has no rows")]
     Empty,

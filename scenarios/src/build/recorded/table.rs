@@ -46,11 +46,20 @@ pub(super) struct Recording {
 impl<'a> Table<'a> {
     /// Finds the header.
     pub(super) fn open(text: &'a str) -> Result<Self, FileError> {
-        // Workbooks have null bytes, and so has UTF-16 without a byte order mark.
-        if text.contains('\0') {
+        // Workbooks begin with null bytes, and so does UTF-16 without a byte order mark.
+        if text.lines().next().is_some_and(|line| line.contains('\0')) {
             return Err(FileError::NotText);
         }
-        let (start, separator) = find_header(text).ok_or(FileError::NoHeader)?;
+        let Some((start, separator)) = find_header(text) else {
+            // The `µ` of `Time (µs)` may be in another code page.
+            let mut head = text.lines().take(HEAD_LINES_MAX);
+            let is_garbled = head.any(|line| line.contains(char::REPLACEMENT_CHARACTER));
+            return Err(if is_garbled {
+                FileError::NotText
+            } else {
+                FileError::NoHeader
+            });
+        };
 
         let header = first_row(&text[start..], separator);
         let columns = Columns::find(&header).map_err(|reason| FileError::Line {
@@ -112,14 +121,12 @@ impl<'a> Table<'a> {
         rows.filter(|row| {
             // The first cell of a shorter row may be a whole line with another separator.
             let is_complete = row.len() > self.columns.last_named;
-            has_values_from(
-                row,
-                if is_complete {
-                    self.columns.first_named
-                } else {
-                    0
-                },
-            )
+            let index_columns = if is_complete {
+                self.columns.first_named
+            } else {
+                0
+            };
+            has_values_from(row, index_columns)
         })
     }
 
@@ -218,16 +225,18 @@ impl<'a> Table<'a> {
 
 /// Returns the byte offset of the header, and the separator that splits it into the most columns.
 fn find_header(text: &str) -> Option<(usize, u8)> {
-    // Each line is parsed alone, because a title may have a stray quote.
     let mut end = 0;
-    let lines = text.split_inclusive(['\r', '\n']).map(|line| {
+    let lines = text.split_inclusive(['\r', '\n']).filter_map(|line| {
         end += line.len();
-        (end - line.len(), line)
+        (!line.trim().is_empty()).then_some(end - line.len()..end)
     });
-    let lines = lines.filter(|(_, line)| line.contains(char::is_alphanumeric));
+    let lines = lines.take(HEAD_LINES_MAX).collect_vec();
+    let head = &text[..lines.last()?.end];
 
-    lines.take(HEAD_LINES_MAX).find_map(|(start, line)| {
-        let splits = SEPARATORS.map(|separator| (separator, first_row(line, separator)));
+    // A quoted name may have several lines. Still each line is tried, because a title may have a stray quote.
+    lines.iter().find_map(|line| {
+        let start = line.start;
+        let splits = SEPARATORS.map(|separator| (separator, first_row(&head[start..], separator)));
         let headers = splits
             .iter()
             .filter(|(_, row)| row.iter().any(|name| time_unit(name).is_some()));
@@ -267,10 +276,16 @@ fn line_at(text: &str, offset: usize) -> usize {
     1 + before.matches(['\r', '\n']).count() - before.matches("\r\n").count()
 }
 
-/// Returns the letters and digits of a column's name, so that `Time (ms)` equals `time_ms`.
+/// Removes spaces and punctuation from a column's name, so that `Time (ms)` and `Time, ms` equal `time_ms`.
 fn normalize(name: &str) -> String {
-    let name = name.to_lowercase().replace(['µ', 'μ'], "u");
-    name.replace(|c: char| !c.is_alphanumeric(), "")
+    // Without these, `time,s` would be one column, and a `µs` that an encoding has damaged would be seconds.
+    let is_kept =
+        |c: char| c.is_alphanumeric() || [',', '?', char::REPLACEMENT_CHARACTER].contains(&c);
+    let name = name
+        .to_lowercase()
+        .replace(['µ', 'μ'], "u")
+        .replace(", ", "");
+    name.replace(|c| !is_kept(c), "")
 }
 
 /// Returns the entry of [`UNITS`] for the name of a time column.
@@ -282,6 +297,23 @@ fn time_unit(name: &str) -> Option<(&'static str, i64)> {
     let name = normalize(name);
     let unit = name.strip_prefix("time")?;
     UNITS.into_iter().find(|(known, _)| *known == unit)
+}
+
+/// Returns the index of the only column whose name has a meaning to `parse`, with that meaning.
+/// Of several columns, the one with the `documented` name counts.
+fn find_column<T: Copy>(
+    header: &StringRecord,
+    parse: impl Fn(&str) -> Option<T>,
+    documented: impl Fn(T) -> String,
+) -> Result<Option<(usize, T)>, &'static str> {
+    let names = header.iter().enumerate();
+    let columns = names.filter_map(|(index, name)| Some((index, parse(name)?)));
+    let best = columns.max_set_by_key(|&(index, meaning)| {
+        content(&header[index]).eq_ignore_ascii_case(&documented(meaning))
+    });
+    best.into_iter()
+        .at_most_one()
+        .map_err(|_| "has two columns of the same kind")
 }
 
 /// The indexes of the columns, and the unit of the times.
@@ -298,17 +330,10 @@ struct Columns {
 impl Columns {
     /// Finds the columns by their names. The error is the reason for a [`FileError::Line`].
     fn find(header: &StringRecord) -> Result<Columns, String> {
-        let duplicate = "has two columns of the same kind";
-        let times = header
-            .iter()
-            .enumerate()
-            .filter_map(|(index, name)| Some((index, time_unit(name)?)));
-        let (time, unit) = times
-            .at_most_one()
-            .map_err(|_| duplicate)?
+        let (time, unit) = find_column(header, time_unit, |(unit, _)| format!("time_{unit}"))?
             .ok_or("has a stray quote")?;
-        let records = header.iter().positions(|name| normalize(name) == "records");
-        let records = records.at_most_one().map_err(|_| duplicate)?;
+        let records = |name: &str| (normalize(name) == "records").then_some("records");
+        let records = find_column(header, records, str::to_owned)?.map(|(index, _)| index);
 
         // Ignoring a misspelt `records` would change the load.
         let resembles_records = |name| nearest(content(name), ["records"].into_iter()).is_some();
