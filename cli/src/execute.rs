@@ -157,10 +157,13 @@ impl RunArgs {
         };
         let numbered = (2..).map(|number| format!("{default}-{number}").into());
         let mut defaults = std::iter::once(PathBuf::from(&default)).chain(numbered);
+        // The GitHub action sets this variable, so that each of its lines keeps its report.
+        let keeps_all = std::env::var_os("ISRLAB_KEEP_FOLDERS").is_some();
+        let is_taken = |path: &PathBuf| is_protected(path) || (keeps_all && path.exists());
         let path = match &self.out {
             Some(out) => out.clone(),
             None => defaults
-                .find(|path| !is_protected(path))
+                .find(|path| !is_taken(path))
                 .expect("some number is free"),
         };
         if is_protected(&path) {

@@ -181,11 +181,17 @@ fn each_line_of_the_action_keeps_its_report_and_its_text() {
     // GitHub keeps ten of the 24 errors.
     assert_eq!(got.err.matches("::error ").count(), 10, "{}", got.err);
     got.err_has("::and 15 more like it");
-    assert_eq!(lab.names("isrlab-out"), ["replay-1", "replay-2"]);
+    assert_eq!(lab.names("isrlab-out"), ["a__1", "a__1-2"]);
     assert_eq!(lab.read("own.xml"), lab.read("isrlab-junit/replay-2.xml"));
     let summary = lab.read("summary.md");
     let start = "### Failed: 12 expectations.\n\n``````text\n";
     assert_eq!(summary.matches(start).count(), 2, "{summary}");
+
+    let lines = "'a #1.toml' --out o\n'a #1.toml' --out=./o/";
+    let output = action(&lab).env("REPLAY", lines).output().unwrap();
+    Got::of(lines.to_owned(), output)
+        .code(1)
+        .err_has("replay-2 would replace the report of an earlier line");
 }
 
 #[cfg(unix)]
