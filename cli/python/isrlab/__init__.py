@@ -416,6 +416,8 @@ def _call(command: list[str], inputs: Path) -> subprocess.CompletedProcess[str]:
             "stdin": subprocess.PIPE,
             "stdout": stdout,
             "stderr": subprocess.PIPE,
+            # On Windows, Dask writes its messages in the system's code page.
+            "errors": "replace",
         }
         with subprocess.Popen(
             command, env=environment, encoding="utf-8", start_new_session=True, **streams

@@ -50,7 +50,7 @@ pub fn text_field(text: &str) -> String {
     let is_negative_number = text.strip_prefix('-').is_some_and(|digits| {
         digits.chars().all(|c| c.is_ascii_digit() || c == '.') && digits.parse::<f64>().is_ok()
     });
-    let start = text.trim_start_matches('\'').trim_start();
+    let start = text.trim_start_matches(|c: char| c == '\'' || c.is_whitespace());
     if start.starts_with(['=', '+', '-', '@']) && !is_negative_number {
         format!("'{text}")
     } else {
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn only_formulas_get_an_apostrophe() {
         for formula in [
-            "=1+1", "\t=A1", "@SUM(A1)", "+1+1", "-1-1", "-clicks", "-inf", "'=a",
+            "=1+1", "\t=A1", "@SUM(A1)", "+1+1", "-1-1", "-clicks", "-inf", "'=a", "' '=a",
         ] {
             assert_eq!(text_field(formula), format!("'{formula}"));
         }
