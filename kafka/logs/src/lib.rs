@@ -35,7 +35,7 @@ pub use history::{
     MembershipChange, Partition,
 };
 pub use input::{EventLine, LogInput};
-pub use line::{Author, NO_LEADER, Offsets};
+pub use line::{Author, NO_LEADER, Offsets, logged_version};
 pub use message::LinePattern;
 pub use scan::{Ids, Name, Period, number_after};
 pub use summary::{

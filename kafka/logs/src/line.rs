@@ -725,10 +725,15 @@ pub(crate) fn sessions(line: &str) -> Option<Vec<LogEvent>> {
     Some(events.collect())
 }
 
-/// A node logs `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
-pub(crate) fn version(line: &str) -> Option<Vec<LogEvent>> {
+/// Returns the version in `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
+pub fn logged_version(line: &str) -> Option<&str> {
     let rest = after(line, "Kafka version")?.trim_start_matches([' ', ':']);
-    let version = rest.split([' ', '"']).next()?;
+    rest.split([' ', '"']).next()
+}
+
+/// A node logs its version when it starts.
+pub(crate) fn version(line: &str) -> Option<Vec<LogEvent>> {
+    let version = logged_version(line)?;
     let event = number(version).map(|_| LogEvent::Version(version.to_owned()));
     Some(Vec::from_iter(event))
 }

@@ -106,7 +106,12 @@ impl Time {
         let text = text[..text.floor_char_boundary(TIME_BYTES_MAX)].replacen(',', ".", 1);
         let (time, rest) = TIME_FORMS.iter().find_map(|form| {
             let (time, rest) = NaiveTime::parse_and_remainder(&text, form).ok()?;
-            let is_in_word = form.ends_with("%p") && rest.starts_with(char::is_alphabetic);
+            // The name of a host or a thread can start like AM or PM, as in `pm-kafka-1`.
+            let is_in_word = form.ends_with("%p")
+                && (rest.starts_with(char::is_alphanumeric)
+                    || rest
+                        .trim_start_matches(['-', '_', '.'])
+                        .starts_with(char::is_lowercase));
             (!is_in_word).then_some((time, rest))
         })?;
 
@@ -137,9 +142,9 @@ impl Time {
         }
 
         // The time also goes back where logs were joined, and those must be sorted. Summer time ends in a night from
-        // Saturday to Sunday, in the autumn of either hemisphere.
+        // Saturday to Sunday: around the end of October in the north, and at the start of April in the south.
         let time = DateTime::from_timestamp_millis(self.ms)?;
-        let is_that_night = matches!(time.month(), 3 | 4 | 10 | 11)
+        let is_that_night = matches!((time.month(), time.day()), (10, 24..) | (11 | 4, ..=7))
             && matches!(
                 (time.weekday().number_from_monday(), time.hour()),
                 (6, 23) | (7, 0..=3)

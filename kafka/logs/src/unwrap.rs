@@ -57,7 +57,7 @@ pub fn unwrap_lines(
     visit: &mut dyn FnMut(Line<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut unwrapper = Unwrapper {
-        visit,
+        visit: &mut |line| split_hidden_lines(line, visit),
         pending: BTreeMap::new(),
         process: String::new(),
     };
@@ -95,6 +95,28 @@ pub fn unwrap_lines(
         bytes.clear();
         line.number += 1;
     }
+}
+
+/// Passes on each line in a text. It has several if they end with a lone CR, or if rsyslog has escaped their breaks.
+fn split_hidden_lines(
+    line: Line<'_>,
+    visit: &mut dyn FnMut(Line<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    const ESCAPES: [(&str, &str); 4] = [
+        ("#011", "\t"),
+        ("#012", "\n"),
+        ("#015", "\r"),
+        ("#033", "\x1b"),
+    ];
+
+    if line.is_cut || memchr::memchr2(b'#', b'\r', line.text.as_bytes()).is_none() {
+        return visit(line);
+    }
+    let decode = |text: String, (escape, plain)| text.replace(escape, plain);
+    let text = ESCAPES.into_iter().fold(line.text.to_owned(), decode);
+    without_colours(&text)
+        .split(['\r', '\n'])
+        .try_for_each(|text| visit(Line { text, ..line }))
 }
 
 fn without_colours(text: &str) -> Cow<'_, str> {
@@ -193,7 +215,6 @@ impl Unwrapper<'_> {
             None => ["", "", line.text],
         };
         self.process.push_str(process);
-        let is_syslog = !time.is_empty();
         let (time, text) = split_time(text).unwrap_or((time, text));
         let line = Line {
             process,
@@ -207,17 +228,6 @@ impl Unwrapper<'_> {
             && let (tag @ ("P" | "F"), text) = rest.split_once(' ').unwrap_or((rest, ""))
         {
             self.part(Line { text, ..line }, stream, tag == "F")
-        } else if is_syslog && text.contains("#0") {
-            // rsyslog writes control characters as octal numbers.
-            let escapes = [
-                ("#011", "\t"),
-                ("#012", "\n"),
-                ("#015", "\r"),
-                ("#033", "\x1b"),
-            ];
-            let decode = |text: String, (escape, plain)| text.replace(escape, plain);
-            let text = &escapes.into_iter().fold(text.to_owned(), decode);
-            self.output(Line { text, ..line })
         } else {
             self.output_line(line)
         }
@@ -361,16 +371,28 @@ impl Unwrapper<'_> {
     /// Handles the JSON records at the start of `bytes`, and returns their length.
     fn records(&mut self, outer: Line<'_>, bytes: &[u8]) -> io::Result<usize> {
         let mut used = 0;
+        let mut rest = bytes;
         loop {
-            let rest = skip_to_record(&bytes[used..]);
+            rest = skip_to_record(rest);
             let mut values = Deserializer::from_slice(&rest[..rest.len().min(JSON_BYTES_MAX)])
                 .into_iter::<Value>();
-            let value = values.next().and_then(Result::ok).unwrap_or_default();
+            let value = match values.next() {
+                // An export can be far longer than a record. Its records are in its first list.
+                Some(Err(error)) if error.is_eof() && rest.len() > JSON_BYTES_MAX => {
+                    let Some(list) = memchr::memchr(b'[', &rest[..JSON_BYTES_MAX]) else {
+                        return Ok(used);
+                    };
+                    rest = &rest[list..];
+                    continue;
+                }
+                value => value.and_then(Result::ok).unwrap_or_default(),
+            };
             let records = json::records(&value);
             if records.is_empty() || !value.is_object() || outer.nesting == NESTING_MAX {
                 return Ok(used);
             }
-            used = bytes.len() - rest.len() + values.byte_offset();
+            rest = &rest[values.byte_offset()..];
+            used = bytes.len() - rest.len();
 
             for record in &records {
                 let line = Line {
@@ -381,10 +403,16 @@ impl Unwrapper<'_> {
                     nesting: outer.nesting + 1,
                     ..Line::default()
                 };
-                match record.stream {
-                    Some(stream) => self.part(line, stream, record.text.ends_with('\n'))?,
-                    None => self.output(line)?,
+                let Some(stream) = record.stream else {
+                    self.output(line)?;
+                    continue;
+                };
+
+                // Some collectors keep Docker's fields but drop the line breaks. A date still shows a new line.
+                if has_shape(line.text.trim_start_matches('[').as_bytes(), b"dddd-dd-dd") {
+                    self.part(Line { text: "", ..line }, stream, true)?;
                 }
+                self.part(line, stream, line.text.ends_with('\n'))?;
             }
         }
     }

@@ -158,6 +158,8 @@ fn windows_and_collectors_change_nothing() {
 
     let windows = format!("\u{FEFF}{}", log.replace('\n', "\r\n"));
     assert_like_clean(&windows);
+    assert_like_clean(log.replace('\n', "\r"));
+    assert_like_clean(log.replace("\n\t", "#012#011"));
     assert_like_clean(log.replace(' ', "\u{A0}"));
     assert_like_clean(utf16(&windows));
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
@@ -263,6 +265,37 @@ fn json_layouts_change_nothing() {
 }
 
 #[test]
+fn records_with_the_fields_of_docker_need_no_line_breaks() {
+    let log = (0..3).map(|second| {
+        let line = format!("2026-03-02 08:00:0{second} INFO [KafkaServer id={second}] started");
+        json!({"log": line, "stream": "stdout"})
+    });
+    let logs = read_bytes(log.format("\n").to_string().as_bytes());
+    assert_eq!(logs.history.brokers.len(), 3);
+}
+
+#[test]
+fn an_export_may_be_longer_than_a_record() {
+    let records = (0..30).map(|id| {
+        let line = format!("[2026-03-02 08:00:00,000] INFO [KafkaServer id={id}] started");
+        json!({"message": line, "tag": "x".repeat(50_000)})
+    });
+    let export = json!({"events": records.collect_vec()});
+    assert_eq!(
+        read_bytes(export.to_string().as_bytes())
+            .history
+            .brokers
+            .len(),
+        30
+    );
+
+    // With line breaks, the record at the limit is lost, and reported.
+    let logs = read_bytes(format!("{export:#}").as_bytes());
+    assert_eq!(logs.history.brokers.len(), 29);
+    assert!(logs.input.lines_unreadable > 0);
+}
+
+#[test]
 fn the_processes_of_one_file_are_kept_apart() {
     let log = each(&clean(), |line| {
         let other = line.replace("broker=4", "broker=5").replace("t-0", "u-0");
@@ -310,6 +343,7 @@ fn a_time_is_read_in_each_accepted_form() {
         "2026-03-02T08:00:00.000999999Z",
         "2026-03-02 08:00:00, INFO",
         "2026-03-02 08:00:00 PMC",
+        "2026-03-02 08:00:00 pm-kafka-1",
         "2026-03-02 12:00:00,000 AM -08",
         "2026-03-02 01:30:00 PM +05:30",
         "2026-03-02 10:00:00,000 GMT+02:00",
@@ -328,6 +362,10 @@ fn an_uncertain_time_is_named() {
         (
             ["2026-11-01 01:50:00", "2026-11-01 01:10:00"],
             TimeProblem::RepeatedHour,
+        ),
+        (
+            ["2026-03-01 01:50:00", "2026-03-01 01:10:00"],
+            TimeProblem::StepBack,
         ),
         (
             ["2026-11-02 01:50:00", "2026-11-02 01:10:00"],

@@ -38,13 +38,14 @@ impl Entry {
 
     /// Whether the value is missing, or is a placeholder of a config provider or a template, such as `${env:ID}`.
     pub(super) fn is_placeholder(&self) -> bool {
-        self.value.is_empty() || self.value.contains(['$', '{', '<', '%'])
+        self.value.is_empty() || self.value.contains(['$', '{', '<']) || self.value.starts_with('%')
     }
 
-    /// Fails if `owner` refuses the value for its setting `name`. A placeholder passes.
+    /// Fails if `owner` refuses the value for its setting `name`. A placeholder passes, but a missing value does not.
     pub(super) fn check(&self, owner: &str, name: &str, file: &str) -> Result<(), LoadError> {
+        let is_filled_later = self.is_placeholder() && !self.value.is_empty();
         match Accepted::of(owner, name) {
-            Some(accepted) if !accepted.contains(&self.value) && !self.is_placeholder() => {
+            Some(accepted) if !accepted.contains(&self.value) && !is_filled_later => {
                 Err(self.invalid(file, name, accepted.to_string()))
             }
             _ => Ok(()),
@@ -54,6 +55,7 @@ impl Entry {
     /// Returns the error for a value that `key` does not accept. It does not quote the value, which may be a secret.
     pub(super) fn invalid(&self, file: &str, key: &str, accepted: String) -> LoadError {
         let help = match self.value.as_str() {
+            "" => Some("give it a value, or remove the line"),
             _ if self.is_placeholder() => Some("replace its placeholder with the value"),
             text if !text.is_ascii() => {
                 Some("remove each character outside ASCII, such as a no-break space")

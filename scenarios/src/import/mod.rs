@@ -93,6 +93,7 @@ impl Properties {
         let tables = scenario.values();
         let mut files = read::read(paths, check_kind, tables, profiles, brokers.len())?;
 
+        resolve::check_retention(&files.nodes)?;
         resolve::check_fixed_settings(&files.nodes, &mut files.account);
         let of_clients = resolve::client_values(&files.clients, &mut files.account)?;
 

@@ -219,7 +219,10 @@ pub(super) fn file_owners(entries: &[Entry]) -> Vec<&'static str> {
             .iter()
             .filter(|name| is_only_in_settings(name))
             .count();
-    if broker_count >= client_count {
+    // Both have `compression.type`, but only a producer takes `none`.
+    let is_for_producer = |entry: &Entry| entry.name == "compression.type" && entry.value == "none";
+    let is_tie = broker_count == client_count;
+    if broker_count > client_count || (is_tie && !entries.iter().any(is_for_producer)) {
         return vec![BROKER];
     }
 

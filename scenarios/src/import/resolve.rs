@@ -12,7 +12,7 @@ use itertools::Itertools;
 use super::account::Account;
 use super::clients::Clients;
 use super::defaults::broker_defaults;
-use super::entry::Source;
+use super::entry::{Source, error_at};
 use super::nodes::{Node, Nodes, Roles};
 use super::value::Value;
 use crate::kafka::{BROKER, FACTOR, MIN_ISR, Readers, fixed_default};
@@ -280,6 +280,27 @@ fn value_of(nodes: &Nodes, node: &Node, name: &str) -> Value {
         Some(value) => value.clone(),
         None => Value::absent(name, node.file.as_deref().unwrap_or_default()),
     }
+}
+
+/// Fails if the retention time of a node is 0. Kafka checks only the synonym that counts (`KafkaConfig.validateValues`).
+pub(super) fn check_retention(nodes: &Nodes) -> Result<(), LoadError> {
+    let [retention, _] = TIME_SYNONYMS;
+    for node in &nodes.list {
+        let mut values = retention
+            .iter()
+            .map(|(name, _)| value_of(nodes, node, name));
+        if let Some(value) = values.find(|value| !value.text.is_empty())
+            && value.text == "0"
+        {
+            let message = format!("{} is 0, which Kafka refuses", value.name);
+            return Err(error_at(
+                &value.place,
+                &message,
+                "use at least 1, or -1 for no limit",
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Compares the nodes' settings that are not simulated with their defaults, and adds the differing ones to `account`.

@@ -37,7 +37,10 @@ impl Accepted {
             .split('|')
             .any(|choice| match choice.split_once("..") {
                 Some((min, max)) if is_integer(min) => is_between::<i64>(min, value, max),
-                Some((min, max)) => is_between::<f64>(min, value, max),
+                // Java allows the suffix of a literal, as in `0.5d`.
+                Some((min, max)) => {
+                    is_between::<f64>(min, value.trim_end_matches(['d', 'D', 'f', 'F']), max)
+                }
                 None if self.0 == BOOLEAN => choice.eq_ignore_ascii_case(value),
                 None => match choice.strip_suffix('*') {
                     Some(start) => value.starts_with(start),

@@ -56,7 +56,7 @@ impl FileKind {
 
     fn of_text(path: &Path, text: &str) -> Option<FileKind> {
         let lines = || {
-            text.lines()
+            text.split(['\n', '\r'])
                 .map(str::trim)
                 .filter(|line| !line.starts_with('#'))
         };

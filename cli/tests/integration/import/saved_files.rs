@@ -59,6 +59,14 @@ fn a_file_that_kafka_refuses_is_refused_with_the_cause() {
         ("acks=all\nmax.in.flight.requests.per.connection=6", "f0:2"),
         ("node.id=1\nnum.partitions=3 # three", "a line of its own"),
         ("node.id=1\nlog.segment.bytes=1000", "from 1048576"),
+        ("node.id=1\nnum.partitions=", "give it a value"),
+        ("node.id=1\nnum.partitions=50%", "an integer from 1"),
+        ("log.retention.hours=0", "f0:1: log.retention.hours is 0"),
+        ("log.retention.hours=1\nlog.retention.minutes=0", "f0:2"),
+        (
+            "node.id=1\nsecurity.inter.broker.protocol=ssl",
+            "PLAINTEXT or SSL",
+        ),
         ("process.roles=\"broker\"", "remove the quotes"),
         ("process.roles=${env:ROLES}", "replace its placeholder"),
         (
@@ -84,6 +92,14 @@ fn a_file_that_its_reader_accepts_is_read() {
             min_isr,
         ),
         ("node.id=${ID}\nmin.insync.replicas=2", min_isr),
+        (
+            "log.retention.hours=0\nlog.retention.ms=9000",
+            "log.retention.ms=9000",
+        ),
+        (
+            "log.cleaner.io.buffer.load.factor=0.9d\nmin.insync.replicas=2",
+            min_isr,
+        ),
         ("request.required.acks=ALL", "producer.p.acks=all"),
         ("queue.buffering.max.ms=0.5", "producer.p.linger.ms=1"),
         ("message.send.max.retries=010", "producer.p.retries=8"),
@@ -103,6 +119,32 @@ fn the_version_decides_on_a_limit_of_kafka_4() {
         "node.id=1\nlog.segment.bytes=1000",
     ];
     replay_in(&Lab::new(), &files, "--no-files --profile kafka-3.9").code(0);
+}
+
+#[test]
+fn old_versions_take_a_protocol_in_lower_case() {
+    let file = "min.insync.replicas=2\nsecurity.inter.broker.protocol=ssl";
+    replay_in(&Lab::new(), &[file], "--no-files --profile kafka-2.8").code(0);
+}
+
+#[test]
+fn a_value_that_only_a_producer_takes_shows_whose_file_it_is() {
+    replay("compression.type=none").code(0);
+    replay("node.id=1\ncompression.type=none")
+        .code(2)
+        .err_has("uncompressed");
+}
+
+#[test]
+fn a_scenario_with_lone_carriage_returns_is_no_properties_file() {
+    let lab = Lab::new();
+    lab.write(
+        "s.toml",
+        "# a\rtitle = 't'\r[settings]\rmin.insync.replicas = 2\r",
+    );
+    lab.run_line("isrlab replay s.toml")
+        .code(2)
+        .err_has("carriage return");
 }
 
 #[test]

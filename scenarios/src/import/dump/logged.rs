@@ -22,9 +22,6 @@ const LOGGING_CLASSES: [(&str, &str); 3] = [
 /// The text between the name of the class and its settings.
 const BLOCK_MARK: &str = "Config values:";
 
-/// rsyslog replaces a tab by this text.
-const SYSLOG_TAB: &str = "#011";
-
 /// The most blocks whose lines can be mixed. It bounds the time for each line.
 const OPEN_BLOCKS_MAX: usize = 32;
 
@@ -49,8 +46,7 @@ impl<'a> LoggedSetting<'a> {
             Some(parts) => parts,
             None => (line.trim_end().strip_suffix(" =")?, ""),
         };
-        let last_word = start.rsplit([' ', '\t']).next()?;
-        let name = last_word.trim_start_matches(SYSLOG_TAB);
+        let name = start.rsplit([' ', '\t']).next()?;
         is_name(name).then(|| LoggedSetting {
             prefix: &start[..start.len() - name.len()],
             name,
@@ -60,9 +56,7 @@ impl<'a> LoggedSetting<'a> {
 
     /// Whether the name is indented. A paste may have turned Kafka's tab into spaces.
     fn is_indented(&self) -> bool {
-        ["\t", "  ", SYSLOG_TAB]
-            .iter()
-            .any(|indent| self.prefix.ends_with(indent))
+        self.prefix.ends_with('\t') || self.prefix.ends_with("  ")
     }
 }
 
@@ -161,7 +155,6 @@ impl<'a> Block<'a> {
 /// Whether two prefixes differ only in their times and in spaces.
 fn is_same_prefix(first: &str, second: &str) -> bool {
     let is_fixed = |c: &char| !c.is_ascii_digit() && !c.is_whitespace();
-    let [first, second] = [first, second].map(|prefix| prefix.trim_end_matches(SYSLOG_TAB));
     first
         .chars()
         .filter(is_fixed)
@@ -252,7 +245,7 @@ impl<'a> Log<'a> {
     }
 
     fn add_facts(&mut self, line: &str, number: usize) {
-        if let Some(release) = logged_release(line) {
+        if let Some(release) = isrlab_logs::logged_version(line).map(str::to_owned) {
             self.release = Some((release.clone(), number));
             if let Some(block) = self.block_of(line, |block| block.owner.is_some()) {
                 block.release = Some((release, number));
@@ -356,26 +349,20 @@ fn add_logged(section: &mut Section, name: &str, value: &str, line: usize) {
     }
 }
 
-/// Returns the lines of a log with their numbers. syslog and some pastes have a whole block in one line, which is split.
+/// Returns the lines of a log with their numbers. A paste can have a whole block in one line, which is split at its tabs.
 fn split_blocks(lines: &[(usize, String)]) -> impl Iterator<Item = (usize, &str)> {
-    const ENDS: [&str; 3] = ["#012", " (org.apache.kafka.", " (kafka."];
-
     lines.iter().flat_map(|&(number, ref line)| {
         let (_, block) = line.split_once(BLOCK_MARK).unwrap_or_default();
-        let separators = ["#012#011", "\t"];
-        let separator = separators.into_iter().find(|mark| block.contains(mark));
+        let Some((_, last)) = block.rsplit_once('\t') else {
+            return vec![(number, line.as_str())];
+        };
 
-        // The last setting is followed by the name of the logger.
-        let parts = line.split(separator.unwrap_or("\n")).map(move |part| {
-            let end = ENDS.iter().filter_map(|end| part.find(end)).min();
-            &part[..end.filter(|_| separator.is_some()).unwrap_or(part.len())]
-        });
-
-        // A collector may have cut the line off. Otherwise it has that end, which becomes a closing line.
-        let last_part = separator.and_then(|separator| line.rsplit(separator).next());
-        let is_whole = last_part.is_some_and(|part| ENDS.iter().any(|end| part.contains(end)));
-        let closing = is_whole.then_some(" (Config)");
-        parts.chain(closing).map(move |part| (number, part))
+        // The name of the logger follows the last setting, unless a collector has cut the line off.
+        let loggers = [" (org.apache.kafka.", " (kafka."];
+        let logger = loggers.iter().filter_map(|mark| last.find(mark)).min();
+        let end = line.len() - logger.map_or(0, |at| last.len() - at);
+        let parts = line[..end].split('\t').chain(logger.map(|_| " (Config)"));
+        parts.map(|part| (number, part)).collect()
     })
 }
 
@@ -386,16 +373,6 @@ fn logging_owner(heading: &str) -> Option<&'static str> {
     let class = format!("{class_start}Config");
     let (_, owner) = LOGGING_CLASSES.iter().find(|(name, _)| *name == class)?;
     Some(owner)
-}
-
-/// Parses `Kafka version: 3.9.1`. Before Kafka 2.2, a space precedes the colon.
-fn logged_release(line: &str) -> Option<String> {
-    let (_, rest) = line.split_once("Kafka version")?;
-    let text = rest
-        .trim_start_matches([' ', ':'])
-        .split([' ', '"'])
-        .next()?;
-    Some(text.to_owned())
 }
 
 /// Parses the feature level of the ELR, as a controller logs it (`FeaturesPublisher`, `FeatureControlManager`).
