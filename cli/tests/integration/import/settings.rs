@@ -620,7 +620,7 @@ fn a_difference_says_why_and_what_resolves_it() {
 }
 
 #[test]
-fn the_utf_16_of_windows_powershell_is_read_or_named() {
+fn the_utf_16_of_windows_powershell_is_read() {
     let lab = lab();
     let utf_16 = |text: &str| -> Vec<u8> {
         format!("\u{FEFF}{text}\r\n")
@@ -638,8 +638,8 @@ fn the_utf_16_of_windows_powershell_is_read_or_named() {
         utf_16("[2025-03-04 10:00:00,000] INFO Kafka version: 4.4.0"),
     );
     lab.run_line("isrlab logs a.log")
-        .code(2)
-        .err_has("is in UTF-16");
+        .code(0)
+        .out_has("Kafka 4.4.0");
 }
 
 #[test]
