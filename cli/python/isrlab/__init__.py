@@ -67,9 +67,9 @@ _SCENARIO_FILE = "scenario.toml"
 
 _NAME_COLUMN = re.compile(
     r"(?!rule\.)(.*\.)?(scenario|profile|baseline|name|topic|producer|actor|formula|fault|property"
-    r"|mirror|share-group|source|target|rack|file)"
+    r"|mirror|share-group|source|target|rack|file)|(other_)?(from|to)|(old|new)_(isr|elr)"
 )
-"""Matches the columns and varied keys whose values the user has named. They may look like numbers."""
+"""Matches the columns and varied keys with names or lists of brokers. They may look like numbers."""
 
 _FORMULA_GUARD = r"^'(?=['\s]*[-+=@])"
 """Matches the apostrophe that keeps a spreadsheet from evaluating a text."""

@@ -92,6 +92,12 @@ class Names(unittest.TestCase):
                 columns = self.assert_names_are_text(result, [name])
                 self.assertLessEqual({"topic", "producer", "fault", "actor", "formula"}, columns)
 
+    def test_an_isr_of_one_broker_is_text_like_a_larger_one(self):
+        scenario = self.scenario("orders")
+        scenario["topic"][0] = {"name": "orders", "replicas": [1, 2]}
+        changes = isrlab.replay(scenario).table("isr_changes")
+        self.assertEqual((changes["old_isr"][0], changes["new_isr"][0]), ("1;2", "2"))
+
     def test_varied_names_stay_text_and_other_values_keep_their_types(self):
         for names in [["007", "1e3"], ["true", "false"]]:
             scenario = {

@@ -202,6 +202,8 @@ fn wrong_recordings_are_named_with_their_line() {
             "arrivals.csv:3: column time_ms is not a number",
         ),
         (b"time_s\n5m\n", "column time_s is not a number"),
+        (b"time_s\n5\nErgebnis\n", "remove any row of totals"),
+        (b"time_ms\n1\xa0581\n", "save the file as CSV in UTF-8"),
         (b"time_s\n1e999\n", "column time_s is too large"),
         (b"time_ms\n1.70001E+12\n", "a spreadsheet has rounded"),
         (

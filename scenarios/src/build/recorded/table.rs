@@ -206,6 +206,13 @@ impl<'a> Table<'a> {
             (None, _) if DecimalMark::shown_by(text).is_some() => Err(
                 "has another decimal mark than an earlier number; use only points or only commas",
             ),
+            // A French spreadsheet separates thousands with a no-break space.
+            (None, _) if text.contains(char::REPLACEMENT_CHARACTER) => {
+                Err("has a character of another encoding; save the file as CSV in UTF-8")
+            }
+            (None, _) if text.starts_with(char::is_alphabetic) => {
+                Err("is not a number of 0 or more, but a word; remove any row of totals or units")
+            }
             (None, _) => Err("is not a number of 0 or more"),
         }
     }
