@@ -433,15 +433,19 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_documentation() {
             (0..3).all(|region| regions.contains(&region)),
             "{round_trip} ms: {regions:?}"
         );
-        let predicted = onset::predicted_rate(round_trip);
+        // This simpler formula is ln(T / r) / r, where T is 10 s.
+        let simple = (10_000.0 / round_trip).ln() / round_trip * 1_000.0;
         let observed = rates[regions.iter().position(|region| *region > 0).unwrap()];
-        println!("{round_trip} ms: removals from {observed:.0} requests/s, formula {predicted:.0}");
-        // Three seeds can show removals 10 % early, and the next rate of the grid is up to 1.43 times higher.
-        // Varying round trips add up to 6 %.
+        println!("{round_trip} ms: removals from {observed:.0} requests/s, formula {simple:.0}");
+        // The formula is the rate at which a follower is caught up N = 1 times within T. A run has 20 chances
+        // for a removal, each of probability e^(−N), so half of the runs have one at N = ln(20 / ln 2) = 3.4.
+        // That is at 0.78 to 0.85 of the formula's rate, or up to 0.9 with varying round trips. The next rate
+        // of the grid is up to 1.43 times higher. The band is 0.78 to 1.29.
         assert!(
-            (0.9..=1.5).contains(&(observed / predicted)),
-            "{round_trip} ms: {observed}, {predicted}"
+            (0.78..=1.29).contains(&(observed / simple)),
+            "{round_trip} ms: {observed}, {simple}"
         );
+        let predicted = onset::predicted_rate(round_trip);
         let below = rates.iter().rposition(|rate| *rate < predicted).unwrap();
         let fraction = (predicted / rates[below]).ln() / (rates[below + 1] / rates[below]).ln();
         x.push(column as f64);
