@@ -291,7 +291,7 @@ struct Seen<'a> {
     first_lines: Vec<FirstLine>,
 }
 
-/// A controller's line about an ISR change that, because of clock skew, sorts after a broker's line about the result.
+/// A line about a change that sorts after a line about its result, because of clock skew or whole seconds.
 struct LateLine {
     /// The index of the line's entry.
     index: usize,
@@ -327,6 +327,7 @@ pub(super) fn name_topics(entries: &mut [Entry]) {
 ///
 /// The controller changes an ISR before any broker sees the new partition epoch. So the controller's line moves before
 /// the first line that shows this epoch or a later epoch, and takes the time of the line that it now precedes.
+/// Within a whole second, a broker's line about its new role likewise moves before the lines of later epochs.
 /// `entries` must be sorted by time, and stay sorted.
 pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
     let moves = late_lines(entries);
@@ -382,7 +383,11 @@ fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
             });
             continue;
         };
-        if state.old_isr.is_none() {
+        let is_overtaken = entry.is_whole_second
+            && state.role.is_some()
+            && first.epoch > epoch
+            && entries[first.index].time_ms / 1_000 == entry.time_ms / 1_000;
+        if state.old_isr.is_none() && !is_overtaken {
             continue;
         }
 
@@ -408,7 +413,7 @@ fn late_lines(entries: &[Entry]) -> Vec<LateLine> {
             LogEvent::State(_, first_state) => first_state.old_isr.is_some(),
             _ => false,
         };
-        if !is_same_writer && is_recent(target) {
+        if (is_overtaken || !is_same_writer) && is_recent(target) {
             late.push(LateLine {
                 index,
                 target,

@@ -80,13 +80,17 @@ pub struct EventLine {
 pub struct LogInput {
     /// The files, in the order in which they were read. Folders are replaced by their logs.
     pub files: Vec<PathBuf>,
+    /// The files in folders that hold no log, and are not among Kafka's known other files.
+    pub skipped_files: Vec<PathBuf>,
     /// The number of lines that are not empty.
     pub lines: u64,
     /// The number of lines that are neither an event nor part of a [`LinePattern`].
     pub lines_unrelated: u64,
     /// The number of lines that look like an event, but cannot be parsed.
     pub lines_not_understood: u64,
-    /// The number of lines that are not text, or are JSON without a whole log record.
+    /// The file and the number of the first such line.
+    pub first_not_understood: Option<String>,
+    /// The number of lines that are not text, are cut, or are JSON without a whole log record.
     pub lines_unreadable: u64,
     /// The file and the number of the first unreadable line, such as `server.log:12`.
     pub first_unreadable: Option<String>,
@@ -142,7 +146,7 @@ impl LogInput {
             entries_max: ENTRIES_MAX,
             ..Reader::default()
         };
-        for path in log_files(paths)? {
+        for path in log_files(paths, &mut reader.input.skipped_files)? {
             let result = reader.read(path.clone(), &mut open(&path)?);
             result.map_err(|source| Error::Read { path, source })?;
         }
@@ -181,6 +185,15 @@ impl LogInput {
 
     fn location(&self, file: usize, line: u64) -> String {
         format!("{}:{line}", self.files[file].display())
+    }
+
+    /// Counts unreadable lines at a line of the last file.
+    fn add_unreadable(&mut self, line: u64, count: usize) {
+        self.lines += count as u64;
+        self.lines_unreadable += count as u64;
+        if self.first_unreadable.is_none() {
+            self.first_unreadable = Some(self.location(self.files.len() - 1, line));
+        }
     }
 
     fn note(&mut self, problem: TimeProblem, file: usize, line: u64) {
@@ -376,18 +389,22 @@ impl Reader {
         self.last_shifted_occurrence = HashMap::new();
 
         unwrap_lines(file, &mut |line| {
-            // Cutting one long line is harmless, but cutting a paste of several lines would lose events.
-            if line.is_cut && split_joined(line.text).count() > 2 {
+            // One long line is cut and counted, but cutting a paste of several lines would lose events.
+            let garbled = line.garbled_lines();
+            if line.is_cut && garbled.max(split_joined(line.text).count()) > 2 {
                 return Err(io::Error::other(
-                    "it has more than 8 MiB of log lines without a line break; pass the original file",
+                    "it has more than 8 MiB of log lines without a line break; pass the original file, in one encoding",
                 ));
             }
 
-            let mut line = line;
-            if !line.is_cut {
-                line.text = line.text.trim_start_matches('\0');
+            if garbled > 0 || line.is_cut {
+                self.input.add_unreadable(line.number, garbled.max(1));
+                if line.is_damaged || !Matches::of(line.text).is_relevant() {
+                    return Ok(());
+                }
             }
-            split_joined(line.text).try_for_each(|text| self.repair_line(Line { text, ..line }))
+            split_joined(line.text.trim_start_matches('\0'))
+                .try_for_each(|text| self.repair_line(Line { text, ..line }))
         })?;
 
         for process in self.unnamed_process..self.input.processes.len() {
@@ -419,7 +436,7 @@ impl Reader {
         }
 
         // A syslog has thousands of other processes.
-        if matches.level.is_none() && matches.pattern.is_none() && !matches.is_message {
+        if matches.level.is_none() && !matches.is_relevant() {
             return None;
         }
         let process = self.add_process(line.process);
@@ -449,20 +466,12 @@ impl Reader {
         if line.text.trim_ascii_start().is_empty() {
             return Ok(());
         }
-        self.input.lines += 1;
-        let is_relevant = matches.pattern.is_some() || matches.is_message;
-
-        // If UTF-8 was appended to a file in UTF-16, it is decoded to characters that are all beyond ASCII.
-        let is_text = !matches.is_binary && line.text.bytes().any(|byte| byte.is_ascii());
-        if line.is_damaged || !(is_text || is_relevant) {
-            self.input.lines_unreadable += 1;
-            if self.input.first_unreadable.is_none() {
-                let file = self.input.files.len() - 1;
-                self.input.first_unreadable = Some(self.input.location(file, line.number));
-            }
+        if line.is_damaged {
+            self.input.add_unreadable(line.number, 1);
             return Ok(());
         }
 
+        self.input.lines += 1;
         let Some(index) = self.process_of(line, matches) else {
             self.input.lines_unrelated += 1;
             return Ok(());
@@ -474,7 +483,7 @@ impl Reader {
             self.close_record(index)?;
         }
 
-        if is_relevant {
+        if matches.is_relevant() {
             let record = self.start_record(line, matches, index);
             self.input.processes[index].open = Some(Box::new(record));
         } else {
@@ -647,7 +656,11 @@ impl Reader {
         };
         process.writers.extend(writer(&record.text));
         if record.is_malformed() {
+            let file = process.file;
             self.input.lines_not_understood += 1;
+            if self.input.first_not_understood.is_none() {
+                self.input.first_not_understood = Some(self.input.location(file, record.line));
+            }
         }
 
         match self.key(&record) {
@@ -756,10 +769,20 @@ mod tests {
                 shrink(4).as_bytes(),
             ),
             ("kafkaServer-gc.log.0", shrink(5).as_bytes()),
-            ("notes.txt", shrink(6).as_bytes()),
+            ("controller.txt", shrink(6).as_bytes()),
+            ("kafka-0", &gzip(&shrink(7))),
+            ("disconnect.log", shrink(8).as_bytes()),
+            ("data/meta.properties", b"node.id=1"),
+            ("node-4.zip", b"PK\x03\x04"),
+            ("notes.txt", b"Look for ERROR"),
         ]);
         let input = input.unwrap();
-        assert_eq!((input.files.len(), input.entries.len()), (2, 3));
+        assert_eq!((input.files.len(), input.entries.len()), (5, 6));
+        let skipped = input
+            .skipped_files
+            .iter()
+            .filter_map(|file| file.file_name());
+        assert_eq!(skipped.collect_vec(), ["node-4.zip", "notes.txt"]);
     }
 
     #[test]
@@ -949,6 +972,16 @@ mod tests {
         let bomb = gzip(&"x".repeat(1 << 20)).repeat(200);
         let error = read(&[("bomb.log.gz", &bomb)]).unwrap_err().to_string();
         assert!(error.contains("more than 200 times its size"), "{error}");
+    }
+
+    #[test]
+    fn a_long_log_may_end_its_lines_with_a_lone_cr() {
+        let padding = format!("{}\r", "x".repeat(JOINED_MAX / 2));
+        let log = [0, 1, 2]
+            .map(|topic| shrink(topic)[1..].replace('\n', "\r"))
+            .join(&padding);
+        let input = read(&[("a.log", log.as_bytes())]).unwrap();
+        assert_eq!((input.entries.len(), input.lines_unreadable), (3, 0));
     }
 
     #[test]

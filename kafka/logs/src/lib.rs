@@ -57,7 +57,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// Neither this folder nor its subfolders have a log.
-    #[error("{}: is a folder without logs; accepted are names such as server.log and controller.log.1.gz", .0.display())]
+    #[error("{}: is a folder without logs; a log is text, plain or compressed with gzip or zstd, so unpack other archives first", .0.display())]
     Folder(PathBuf),
     /// This file is in the format of xz, bzip2 or zip.
     #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]

@@ -170,8 +170,6 @@ enum Fragment {
     LevelField(usize),
     /// One of [`line::WRITER_MARKS`].
     Writer,
-    /// A zero byte, or the replacement for bytes that are not UTF-8.
-    NotText,
     /// The end of the name of an exception, or a character that a paste adds.
     Repair,
 }
@@ -185,7 +183,6 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
     for (texts, fragment) in [
         (NOTABLE, Fragment::Notable),
         (&line::WRITER_MARKS, Fragment::Writer),
-        (&["\0", "\u{FFFD}"], Fragment::NotText),
         (&["Exception", "Error", "`", "\u{A0}"], Fragment::Repair),
     ] {
         all.extend(texts.iter().map(|text| (text.to_string(), fragment)));
@@ -217,8 +214,6 @@ pub(crate) struct Matches {
     pub has_writer: bool,
     /// Whether the line may be a paste, or have an exception. Few lines do, so the others skip those searches.
     pub may_need_repair: bool,
-    /// Whether the line has bytes that are not text.
-    pub is_binary: bool,
     /// The byte position of the level or else of a fragment. Later dates are part of the message.
     pub position: usize,
 }
@@ -236,18 +231,12 @@ impl Matches {
         let mut has_bare_level = false;
         for found in searcher.find_overlapping_iter(line) {
             let fragment = fragments[found.pattern()];
-            if !has_bare_level
-                && !matches!(
-                    fragment,
-                    Fragment::Writer | Fragment::NotText | Fragment::Repair
-                )
-            {
+            if !has_bare_level && !matches!(fragment, Fragment::Writer | Fragment::Repair) {
                 matches.position = found.start();
             }
             match fragment {
                 Fragment::Repair => matches.may_need_repair = true,
                 Fragment::Writer => matches.has_writer = true,
-                Fragment::NotText => matches.is_binary = true,
                 Fragment::LogEvent(index) => matches.pattern = lowest(matches.pattern, index),
                 Fragment::Notable => matches.is_message = true,
                 Fragment::LevelField(index) => matches.level = lowest(matches.level, index),
@@ -263,6 +252,11 @@ impl Matches {
 
         matches.is_message |= matches.level.is_some_and(|level| level <= WARN);
         matches
+    }
+
+    /// Whether the line looks like an event, or is a message.
+    pub(crate) fn is_relevant(self) -> bool {
+        self.pattern.is_some() || self.is_message
     }
 
     /// Returns the events of the line; `None` if it is malformed.

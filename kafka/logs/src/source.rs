@@ -11,8 +11,12 @@ use std::rc::Rc;
 
 use encoding_rs_io::DecodeReaderBytes;
 use flate2::read::MultiGzDecoder;
+use itertools::Itertools;
 
 use super::Error;
+use super::pattern::Matches;
+use super::time::Time;
+use super::unwrap::{JOINED_MAX, unwrap_lines};
 
 const BUFFER_BYTES: usize = 256 * 1024;
 /// A compressed file may expand to this multiple of its size, plus [`EXPANSION_BYTES_FREE`].
@@ -21,8 +25,8 @@ const EXPANSION_MAX: u64 = 200;
 const EXPANSION_BYTES_FREE: u64 = 64 * 1024 * 1024;
 /// The levels of subfolders that are searched.
 const DEPTH_MAX: usize = 8;
-/// Parts of the names of logs that lie beside a broker's, and say nothing about replication.
-const OTHER_LOGS: [&str; 7] = [
+/// Parts of the names of files that lie beside a broker's logs or data, and say nothing about replication.
+const OTHER_FILES: [&str; 13] = [
     "gc.log",
     "kafka-request.log",
     "kafka-authorizer.log",
@@ -30,33 +34,44 @@ const OTHER_LOGS: [&str; 7] = [
     "zookeeper.log",
     "connect.log",
     "mirror-maker.log",
+    "offset-checkpoint",
+    "leader-epoch-checkpoint",
+    "bootstrap.checkpoint",
+    "meta.properties",
+    "partition.metadata",
+    "quorum-state",
 ];
 
-/// Replaces each folder in `paths` by the logs in it and in its subfolders, in order of name.
+/// Replaces each folder in `paths` by the logs in it and in its subfolders, in order of name. Adds the
+/// unknown files that hold no log to `skipped`.
 ///
 /// # Errors
 /// If a folder cannot be listed, or has no log.
-pub(crate) fn log_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
+pub(crate) fn log_files(
+    paths: &[PathBuf],
+    skipped: &mut Vec<PathBuf>,
+) -> Result<Vec<PathBuf>, Error> {
     let mut files = Vec::new();
     for path in paths {
         if path == Path::new("-") || !path.is_dir() {
             files.push(path.clone());
             continue;
         }
-        let mut found = logs_in(path, DEPTH_MAX)?;
-        if found.is_empty() {
+        let found = files_in(path, DEPTH_MAX)?.into_iter().sorted();
+        let (logs, others): (Vec<_>, _) = found.partition(|file| is_log(file));
+        if logs.is_empty() {
             return Err(Error::Folder(path.clone()));
         }
-        found.sort();
-        files.append(&mut found);
+        files.extend(logs);
+        skipped.extend(others);
     }
     Ok(files)
 }
 
-/// Returns the logs in a folder and in `depth` levels of subfolders.
+/// Returns the files in a folder and in `depth` levels of subfolders, except for Kafka's other files.
 ///
 /// Skips pipes, which would block, and links to folders, which can form a cycle.
-fn logs_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, Error> {
+fn files_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, Error> {
     let failed = |source| Error::Read {
         path: folder.to_owned(),
         source,
@@ -70,23 +85,52 @@ fn logs_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, Error> {
         if entry.file_type().map_err(failed)?.is_dir() {
             // The root of a volume has this folder, and only the superuser may list it.
             if depth > 0 && name != "lost+found" {
-                files.extend(logs_in(&path, depth - 1)?);
+                files.extend(files_in(&path, depth - 1)?);
             }
-        } else if is_log_name(&name.to_string_lossy()) && path.is_file() {
+        } else if !is_other_file(&name.to_string_lossy()) && path.is_file() {
             files.push(path);
         }
     }
     Ok(files)
 }
 
-/// Accepts names such as `server.log`, `kafka-0.log` and `controller.log.2026-03-01-10.gz`.
-fn is_log_name(name: &str) -> bool {
-    let Some((stem, _)) = name.split_once(".log") else {
-        return false;
-    };
-    // A data segment is named by its first offset, with 20 digits.
-    let is_segment = stem.len() == 20 && stem.bytes().all(|byte| byte.is_ascii_digit());
-    !is_segment && !OTHER_LOGS.iter().any(|other| name.contains(other))
+/// Whether a name is one of [`OTHER_FILES`], or belongs to a data segment, which is named by an offset of 20 digits.
+fn is_other_file(name: &str) -> bool {
+    let starts_word = |(at, _)| !name[..at].ends_with(char::is_alphanumeric);
+    name.bytes().take_while(u8::is_ascii_digit).count() == 20
+        || OTHER_FILES
+            .iter()
+            .any(|other| name.match_indices(other).any(starts_word))
+}
+
+/// Whether a file is named like `server.log.1.gz`, or its start has a line with a level, and a time or an event.
+fn is_log(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let mut is_found = name.contains(".log");
+    // The report of an earlier run quotes log lines.
+    if !is_found
+        && !name.ends_with(".html")
+        && let Ok(file) = open(path)
+    {
+        // An error only ends the search. If the file is a log, reading it reports the error.
+        let _ = unwrap_lines(&mut file.take(JOINED_MAX as u64), &mut |line| {
+            let Matches {
+                level,
+                pattern,
+                position,
+                ..
+            } = Matches::of(line.text);
+            is_found = level.is_some()
+                && !line.is_damaged
+                && (pattern.is_some() || Time::of_line(line.text, position, line.time).is_some());
+            if is_found {
+                Err(io::ErrorKind::Other.into())
+            } else {
+                Ok(())
+            }
+        });
+    }
+    is_found
 }
 
 /// Opens a file, or standard input for `-`; compressed files are recognised by their magic bytes.

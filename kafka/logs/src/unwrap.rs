@@ -48,6 +48,28 @@ pub struct Line<'a> {
     pub(crate) nesting: usize,
 }
 
+impl Line<'_> {
+    /// Returns the number of lines that this text hides because they are in another encoding than the file; 0 for
+    /// readable text, which may have a few invalid bytes.
+    pub fn garbled_lines(&self) -> usize {
+        let text = self.text.trim_start_matches('\0');
+        if text.is_ascii() && !text.contains('\0') {
+            return 0;
+        }
+
+        // UTF-8 in a file of UTF-16 is decoded to characters beyond ASCII, and so are its line breaks.
+        if !text.bytes().take(PREFIX_MAX).any(|byte| byte.is_ascii()) {
+            let bytes: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let lines = bytes.split(|&byte| byte == b'\n');
+            return lines.filter(|line| !line.trim_ascii().is_empty()).count();
+        }
+
+        // About every second character of UTF-16 or of binary data is invalid.
+        let invalid = text.matches(['\0', char::REPLACEMENT_CHARACTER]).count();
+        usize::from(invalid * 3 > text.chars().count())
+    }
+}
+
 /// Passes each line of a log to `visit`. The lines of each process keep their order.
 ///
 /// # Errors
@@ -75,24 +97,29 @@ pub fn unwrap_lines(
         }
 
         line.is_cut = bytes.len() == JOINED_MAX && !bytes.ends_with(b"\n");
+        let mut end = bytes.len();
         if line.is_cut {
             // Log4j's compact layout writes all records in one line.
             if let used @ 1.. = unwrapper.records(line, &bytes)? {
                 bytes.drain(..used);
                 continue;
             }
-            if file.take(SKIPPED_BYTES_MAX).skip_until(b'\n')? as u64 == SKIPPED_BYTES_MAX {
+            if let Some(at) = memchr::memrchr(b'\r', &bytes) {
+                // The lines end with a lone CR, so the text after the last CR starts the next round.
+                end = at + 1;
+                line.is_cut = false;
+            } else if file.take(SKIPPED_BYTES_MAX).skip_until(b'\n')? as u64 == SKIPPED_BYTES_MAX {
                 let problem = "it has a line of more than 1 GiB, so it is not a log";
                 return Err(io::Error::other(problem));
             }
         }
 
         // The check for valid text is much faster than the lossy conversion.
-        let text =
-            str::from_utf8(&bytes).map_or_else(|_| String::from_utf8_lossy(&bytes), Cow::from);
+        let whole = &bytes[..end];
+        let text = str::from_utf8(whole).map_or_else(|_| String::from_utf8_lossy(whole), Cow::from);
         let text = &*without_colours(text.trim_end_matches(['\r', '\n']));
         unwrapper.saved_line(Line { text, ..line })?;
-        bytes.clear();
+        bytes.drain(..end);
         line.number += 1;
     }
 }
@@ -308,13 +335,16 @@ impl Unwrapper<'_> {
             if is_inside || text.is_empty() {
                 let pending = self.append(kind, line);
                 pending.depth -= usize::from(text.starts_with('}'));
-                if pending.depth > 0 && pending.text.len() <= JSON_BYTES_MAX {
+                if pending.depth > 0 {
                     pending.depth += usize::from(text.ends_with('{'));
-                    return Ok(());
+                    if pending.text.len() <= 2 * JSON_BYTES_MAX || self.drain_export(line)? {
+                        return Ok(());
+                    }
                 }
 
                 // In an array, `}, {` also starts the next record.
                 let rest = text.strip_prefix('}').unwrap_or_default();
+                let pending = self.append(kind, Line { text: "", ..line });
                 let length = pending.text.trim_end().len() - rest.len();
                 pending.text.truncate(length);
                 line.text = rest;
@@ -348,10 +378,23 @@ impl Unwrapper<'_> {
         }
     }
 
+    /// Passes on the whole records of the unfinished export that `line` belongs to, and returns whether it had any.
+    fn drain_export(&mut self, line: Line<'_>) -> io::Result<bool> {
+        let pending = self.append(Unfinished::PrettyJson, Line { text: "", ..line });
+        let (number, json) = (pending.number, std::mem::take(&mut pending.text));
+        let used = self.records(Line { number, ..line }, json.as_bytes())?;
+        let text = &json[used..];
+        self.append(Unfinished::PrettyJson, Line { text, ..line });
+        Ok(used > 0)
+    }
+
     /// Handles a line that has JSON from byte `at` on.
     fn json(&mut self, line: Line<'_>, at: usize) -> io::Result<()> {
         let end = at + self.records(line, &line.text.as_bytes()[at..])?;
-        if skip_to_record(&line.text.as_bytes()[end..]).is_empty() {
+        let rest = line.text[end..].trim_start();
+        // A long export goes on after its list of records.
+        let ends_export = rest.starts_with(']') && Matches::of(rest).level.is_none();
+        if ends_export || skip_to_record(rest.as_bytes()).is_empty() {
             return Ok(());
         }
 

@@ -153,6 +153,7 @@ impl<'a> View<'a> {
 
         json!({
             "period": input.period,
+            "skipped_files": input.skipped_files.iter().map(|file| file.to_string_lossy()).collect_vec(),
             "lines": input.lines,
             "lines_unrelated": input.lines_unrelated,
             "lines_not_understood": input.lines_not_understood,

@@ -162,6 +162,14 @@ fn windows_and_collectors_change_nothing() {
     assert_like_clean(log.replace("\n\t", "#012#011"));
     assert_like_clean(log.replace(' ', "\u{A0}"));
     assert_like_clean(utf16(&windows));
+    let lines = log
+        .split_inclusive('\n')
+        .map(|line| [b"2 d\xe9c.;", line.as_bytes()].concat());
+    let input = read_bytes(&lines.concat()).input;
+    assert_eq!(
+        (input.lines_unreadable, input.period),
+        (0, read_bytes(log.as_bytes()).input.period)
+    );
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     std::io::Write::write_all(&mut encoder, &utf16(&windows)).unwrap();
     assert_like_clean(encoder.finish().unwrap());
@@ -276,23 +284,32 @@ fn records_with_the_fields_of_docker_need_no_line_breaks() {
 
 #[test]
 fn an_export_may_be_longer_than_a_record() {
-    let records = (0..30).map(|id| {
+    let records = (0..50).map(|id| {
         let line = format!("[2026-03-02 08:00:00,000] INFO [KafkaServer id={id}] started");
         json!({"message": line, "tag": "x".repeat(50_000)})
     });
-    let export = json!({"events": records.collect_vec()});
-    assert_eq!(
-        read_bytes(export.to_string().as_bytes())
-            .history
-            .brokers
-            .len(),
-        30
-    );
+    let export = json!({"events": records.collect_vec(), "next": "a"});
+    for text in [export.to_string(), format!("{export:#}")] {
+        let Logs { history, input, .. } = read_bytes(text.as_bytes());
+        assert_eq!((history.brokers.len(), input.lines_unreadable), (50, 0));
+    }
+}
 
-    // With line breaks, the record at the limit is lost, and reported.
-    let logs = read_bytes(format!("{export:#}").as_bytes());
-    assert_eq!(logs.history.brokers.len(), 29);
-    assert!(logs.input.lines_unreadable > 0);
+#[test]
+fn a_wrapped_event_is_named_with_its_cause() {
+    let logs = read_bytes(clean().replace("to 4.", "t\no 4.").as_bytes());
+    assert_shows(&logs, &[":2. Long lines may have been wrapped"]);
+}
+
+#[test]
+fn epochs_order_the_elections_within_a_whole_second() {
+    let log = "\
+        b | @00 INFO [Broker id=2] Follower t-0 starts at leader epoch 0 from offset 9 with partition epoch 2 and high watermark 9. Current leader is 1.
+b | @09 INFO [Broker id=2] Follower t-0 starts at leader epoch 1 from offset 9 with partition epoch 3 and high watermark 9. Current leader is -1.
+c | @09 INFO UNCLEAN partition change for t-0 with topic ID A: isr: [] -> [2], leader: -1 -> 2, leaderEpoch: 1 -> 2, partitionEpoch: 3 -> 4";
+    let logs = read_bytes(log.replace('@', "2026-03-02 08:00:").as_bytes());
+    let leaders = logs.history.elections.iter().map(|election| election.to);
+    assert_eq!(leaders.collect_vec(), [Some(-1), Some(2)]);
 }
 
 #[test]
@@ -313,8 +330,8 @@ fn a_line_that_is_not_text_or_not_a_whole_record_is_unreadable() {
     for (bytes, unreadable) in [
         ([log.as_bytes(), &appended].concat(), 9),
         (
-            [&utf16(&format!("\u{FEFF}{log}")), "plain text".as_bytes()].concat(),
-            1,
+            [&utf16(&format!("\u{FEFF}{log}")), log.as_bytes()].concat(),
+            9,
         ),
         ([b"\xff\x80 \n", log.as_bytes()].concat(), 1),
         (

@@ -117,6 +117,10 @@ fn refusal_error(refusal: Refusal, file: &str) -> LoadError {
         AboutTopic => return topic_error(file),
         AboutOthers(line) | OtherForm(line) | Empty(line) => (line, DESCRIBE_HELP),
         CutOff(line) | OutsideBlock(line) => (line, WHOLE_BLOCK_HELP),
+        MixedEncodings(line) => (
+            line,
+            "save the log again with one command, without appending to a file",
+        ),
         Interleaved(line) => (line, "pass the log of each process as a file of its own"),
     };
     error_at(&format!("{file}:{line}"), &refusal.to_string(), help)

@@ -1,9 +1,8 @@
-//! Words the remarks on lines and times that `isrlab logs` could not read with certainty.
+//! Words the remarks on files, lines and times that `isrlab logs` could not read with certainty.
 
 use isrlab_logs::{LogInput, TimeProblem};
-use itertools::chain;
+use itertools::{Itertools, chain};
 
-use super::count_remark;
 use crate::human::plural;
 
 const ACCEPTED_TIMES: &str = "Accepted dates are 2026-03-04, 2026/03/04 and 04 Mar 2026. A time such as \
@@ -11,16 +10,25 @@ const ACCEPTED_TIMES: &str = "Accepted dates are 2026-03-04, 2026/03/04 and 04 M
 
 /// Returns a sentence for each kind of problem, with its cause.
 pub(super) fn remarks(input: &LogInput) -> impl Iterator<Item = String> {
-    let malformed = count_remark(
-        input.lines_not_understood as usize,
-        "line looks",
-        "lines look",
-        "like an event, but could not be parsed.",
-    );
+    let names = input.skipped_files.iter().map(|file| file.display());
+    let skipped = (names.len() > 0).then(|| {
+        format!(
+            "Skipped {} without a readable log: {}. Archives other than gzip and zstd must be unpacked first.",
+            plural(names.len(), "file", "files"),
+            names.format(", ")
+        )
+    });
+    let malformed = input.first_not_understood.as_ref().map(|location| {
+        format!(
+            "{} like an event, but could not be parsed, first at {location}. Long lines may have been wrapped or cut, \
+             as PowerShell does at the width of its window. Then more events can be missing.",
+            plural(input.lines_not_understood as usize, "line looks", "lines look")
+        )
+    });
     let unreadable = input.first_unreadable.as_ref().map(|location| {
         format!(
             "{} could not be read, first at {location}. Such a line is not text in the file's encoding, \
-             as after PowerShell's `>>`, or is JSON without a whole log record.",
+             as after PowerShell's `>>` or `Add-Content`, is longer than 8 MiB, or is JSON without a whole log record.",
             plural(input.lines_unreadable as usize, "line", "lines")
         )
     });
@@ -48,5 +56,5 @@ pub(super) fn remarks(input: &LogInput) -> impl Iterator<Item = String> {
              within a second. `kubectl logs --timestamps` and `docker logs -t` add exact times."
         ),
     });
-    chain!(malformed, unreadable, times)
+    chain!(skipped, malformed, unreadable, times)
 }

@@ -164,10 +164,14 @@ fn is_same_prefix(first: &str, second: &str) -> bool {
 /// Returns the latest block of each node, or else the latest block of each client.
 ///
 /// # Errors
-/// If one of those blocks is cut off, or has the lines of another block.
+/// If one of those blocks is cut off, or has the lines of another block, or if the encoding changes.
 pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
     let mut lines = Vec::new();
+    let mut garbled = None;
     let unwrapped = isrlab_logs::unwrap_lines(&mut text.as_bytes(), &mut |line| {
+        if line.garbled_lines() > 0 {
+            garbled.get_or_insert(line.number as usize);
+        }
         // The name of the process stays as a prefix, because it tells mixed blocks apart.
         let separator = if line.process.is_empty() { "" } else { " | " };
         let text = [line.process, separator, line.text].concat();
@@ -176,6 +180,13 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section>, Refusal> {
     });
     // Only a line of 1 GiB fails, and a file with settings is much smaller.
     unwrapped.map_err(|_| Refusal::CutOff(1))?;
+
+    // The unreadable part of a log may have later settings.
+    let has_time =
+        |(_, text): &(_, String)| !text.starts_with('#') && isrlab_logs::parse_time(text).is_some();
+    if let Some(line) = garbled.filter(|_| lines.iter().any(has_time)) {
+        return Err(Refusal::MixedEncodings(line));
+    }
     Log::parse(&lines).latest_sections()
 }
 
@@ -399,4 +410,18 @@ fn logged_metadata_version(line: &str) -> Option<KafkaVersion> {
     let (_, version) = rest.split_once("with metadata.version ")?;
     let (numbers, _) = version.trim_start_matches("Optional[").split_once("-IV")?;
     KafkaVersion::parse(numbers)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_whose_encoding_changes_is_refused() {
+        let log = "[2026-03-02 08:00:00,000] INFO Starting\n";
+        let (pairs, _) = log.as_bytes().as_chunks();
+        let units = pairs.iter().map(|pair| u16::from_le_bytes(*pair));
+        let text = log.to_owned() + &String::from_utf16_lossy(&units.collect_vec());
+        assert!(matches!(sections(&text), Err(Refusal::MixedEncodings(2))));
+    }
 }

@@ -90,6 +90,8 @@ pub(super) enum Refusal {
     Interleaved(usize),
     #[error("is part of a block that lacks its heading, or that is mixed with another block")]
     OutsideBlock(usize),
+    #[error("changes the encoding of the log, so later settings cannot be read")]
+    MixedEncodings(usize),
 }
 
 /// Returns the sections of a dump; none if the text is no dump.
