@@ -171,7 +171,21 @@ fn save_scenarios(results: &mut PlanResults, folder: &mut Folder) -> Result<(), 
 
 /// Returns a scenario that has exactly this run.
 fn scenario_text(plan: &Plan, run: &RankedRun) -> Result<String, RunError> {
-    let file = plan.prepare(run.cell)?.scenario.file().clone();
+    let mut file = plan.prepare(run.cell)?.scenario.file().clone();
+
+    // A replay would fail on the losses that this command excuses, unless the settings allow them in an exploration.
+    if run.has_unavoidable_loss || plan.strictness().is_test() {
+        file.allow = run
+            .excused
+            .iter()
+            .map(|cause| cause.name().to_owned())
+            .collect();
+    }
+    if run.has_unavoidable_loss {
+        file.expectations.clear();
+        file.retain_invariants(|name| plan.gate.requires(name));
+    }
+
     let saved = ScenarioFile {
         title: format!(
             "{}: {}",

@@ -1,12 +1,14 @@
 //! The words for the rows of `isrlab worst`, which its table and its figures share.
 
 use isrlab_runner::{Explained, Plan, RankedRun, RankingRow};
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use crate::human::{self, count, counted};
 
 /// A row names at most this many of its single faults, and counts the others.
 const NAMED_MAX: usize = 3;
+/// A summary of a run leaves out a shorter stall of its readers.
+const STALL_MIN_MS: f64 = 1_000.0;
 
 /// Says what happens in the case of one cell, such as `a leader pauses`.
 pub fn clause(plan: &Plan, cell: usize) -> String {
@@ -53,36 +55,41 @@ pub(crate) fn time(ms: f64, is_open: bool) -> String {
     format!("{bound}{}", human::measured(ms))
 }
 
-/// Sums up the harm of a run, such as `42.55 s, 10 lost`.
+/// Sums up the harm of a run, such as `42.55 s, readers 40.10 s, 10 lost`.
 pub(crate) fn harm(run: &RankedRun) -> String {
     let records = [(run.damage.failed, "failed"), (run.damage.lost, "lost")];
     let records = records.iter().filter(|(records, _)| *records > 0.0);
     let records = records.map(|(records, what)| format!("{} {what}", count(*records)));
     let outage = time(run.damage.outage_ms, run.is_open);
-    [outage].into_iter().chain(records).join(", ")
+    let stall_ms = run.damage.stall_ms;
+    let stall =
+        (stall_ms >= STALL_MIN_MS).then(|| format!("readers {}", time(stall_ms, run.is_open)));
+    chain!([outage], stall, records).join(", ")
 }
 
-/// Gives the bug, the setting or the reason behind the harm of a run; it may be empty.
-/// In a cluster with several topics, it begins with the partition.
-pub(crate) fn why(plan: &Plan, Explained { run, reason }: &Explained) -> String {
-    let (partition, text) = match &run.violation {
-        None => (&reason.partition, reason.text.clone()),
+/// Returns the partition that a run harmed most, if the cluster has several topics; otherwise it is empty.
+pub(crate) fn partition<'a>(plan: &Plan, Explained { run, reason }: &'a Explained) -> &'a str {
+    match &run.violation {
+        _ if plan.scenario.file().topics.len() < 2 => "",
+        Some(violation) => &violation.partition,
+        None => &reason.partition,
+    }
+}
+
+/// Gives the [`partition`], and the bug, the setting or the reason behind the harm of a run; it may be empty.
+pub(crate) fn why(plan: &Plan, shown: &Explained) -> String {
+    let text = match &shown.run.violation {
+        None => shown.reason.text.clone(),
         Some(violation) => {
             let cause = violation.cause.name();
-            let text = match &violation.allowed_by {
+            match &violation.allowed_by {
                 Some(setting) if setting != cause => format!("{cause} with {setting}"),
                 _ if cause == "unknown" => "a violation with an unknown cause".to_owned(),
                 _ => cause.to_owned(),
-            };
-            (&violation.partition, text)
+            }
         }
     };
-
-    if plan.scenario.file().topics.len() > 1 {
-        human::joined(partition, ": ", &text)
-    } else {
-        text
-    }
+    human::joined(partition(plan, shown), ": ", &text)
 }
 
 /// Says how many seeds ran, such as `3 seeds each`.

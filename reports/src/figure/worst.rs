@@ -85,7 +85,8 @@ fn chart(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
 }
 
 fn bars_of(plan: &Plan, row: &RankingRow) -> FigureRow {
-    let mut title = ranking::label(plan, row);
+    let partition = ranking::partition(plan, &row.worst);
+    let mut title = human::joined(partition, ": ", &ranking::label(plan, row));
     let mut lanes = vec![String::new(); row.runs().len()];
     if plan.axes.is_empty() {
         let names = row

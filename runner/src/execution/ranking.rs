@@ -6,10 +6,9 @@ use std::collections::BTreeMap;
 use isrlab_protocol::properties::Property;
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
+use itertools::Itertools;
 
-use crate::{
-    AllowedLosses, Check, CheckId, CheckKind, CheckTotal, Excuse, Outcome, Plan, RunRecord,
-};
+use crate::{Check, CheckId, CheckKind, CheckTotal, Outcome, RunRecord};
 
 /// Two amounts of harm count as the same if the larger is at most this many times the smaller.
 const LIKE_FACTOR: f64 = 1.1;
@@ -30,14 +29,6 @@ impl Ranking {
     pub fn run_of(&self, total: &CheckTotal) -> Option<&RankedRun> {
         let mut runs = self.runs.values().flatten();
         runs.find(|run| (Some(run.cell), Some(run.seed)) == (total.cell, total.seed))
-    }
-
-    /// Returns the first of the `runs`, apart from losses that no settings could have prevented.
-    pub fn worst_avoidable<'a>(plan: &Plan, runs: &'a [RankedRun]) -> Option<&'a RankedRun> {
-        runs.iter().find(|run| {
-            !run.is_unpromised()
-                || plan.case(run.cell).allowed_losses() != AllowedLosses::FailNothing
-        })
     }
 }
 
@@ -131,6 +122,8 @@ pub struct MainViolation {
     pub partition: String,
     /// Whether it is a loss that Kafka does not promise to prevent, and that fails nothing.
     pub is_unpromised: bool,
+    /// Whether that is because of the faults, and not the settings.
+    pub is_unavoidable: bool,
 }
 
 /// The results of one run that the ranking needs.
@@ -150,6 +143,10 @@ pub struct RankedRun {
     pub violation: Option<MainViolation>,
     /// The checks that it failed.
     pub failed: Vec<CheckId>,
+    /// The causes of its violations that Kafka does not promise to prevent, and that fail nothing.
+    pub excused: Vec<Cause>,
+    /// Whether it has an unavoidable loss, and so tests no expectation or invariant.
+    pub has_unavoidable_loss: bool,
     /// The names of the things that it depends on, and that are not simulated.
     pub not_simulated: Vec<String>,
     /// Whether a follower left an ISR.
@@ -165,6 +162,10 @@ impl RankedRun {
         let failed = checks
             .clone()
             .filter(|check| check.outcome == Outcome::Failed);
+        let is_tolerated = |cause: &Cause| failed.clone().all(|check| check.cause != Some(*cause));
+        let excused = checks.clone().filter(|check| is_unpromised(check));
+        let excused = excused.filter_map(|check| check.cause).filter(is_tolerated);
+        let excused = excused.unique_by(|cause| cause.name()).collect();
         let missing = checks.filter(|check| check.kind == CheckKind::NotSimulated);
         RankedRun {
             cell: record.cell,
@@ -179,6 +180,8 @@ impl RankedRun {
             is_open: record.lower_bounds.contains(&MetricId::UnavailableMsMax),
             violation: main_violation(&record.checks),
             failed: failed.map(|check| check.id.clone()).collect(),
+            excused,
+            has_unavoidable_loss: record.checks.iter().any(Check::is_unavoidable),
             not_simulated: missing.map(|check| check.name.clone()).collect(),
             has_shrunk: value(MetricId::IsrShrinks) > 0.0,
             adds_harm: true,
@@ -201,6 +204,13 @@ impl RankedRun {
         self.violation.as_ref().map(|violation| violation.cause)
     }
 
+    /// Whether better settings or a fix of Kafka could have prevented its losses. That is true without a loss.
+    pub fn is_avoidable(&self) -> bool {
+        self.violation
+            .iter()
+            .all(|violation| !violation.is_unavoidable)
+    }
+
     /// Whether it lost records that Kafka does not promise to keep, which fails nothing.
     pub fn is_unpromised(&self) -> bool {
         self.violation
@@ -209,13 +219,18 @@ impl RankedRun {
     }
 }
 
+/// Whether a check shows a loss that Kafka does not promise to prevent, and that fails nothing.
+fn is_unpromised(check: &Check) -> bool {
+    check.is_unavoidable() || (check.kind == CheckKind::AllowedLoss && check.excuse.is_some())
+}
+
 /// Returns the most serious loss, or else the reason why a partition did not recover.
 fn main_violation(checks: &[Check]) -> Option<MainViolation> {
     let violation_of = |property: Property| {
         let violated = checks
             .iter()
             .filter(|check| check.is(property) && check.is_violated());
-        violated.min_by_key(|check| check.kind)
+        violated.min_by_key(|check| (is_unpromised(check), check.is_unavoidable(), check.kind))
     };
     let check =
         violation_of(Property::CommittedIsKept).or_else(|| violation_of(Property::Recovers))?;
@@ -224,10 +239,7 @@ fn main_violation(checks: &[Check]) -> Option<MainViolation> {
         cause: check.cause?,
         allowed_by: details.allowed_by.clone(),
         partition: details.partition.clone(),
-        is_unpromised: check.kind == CheckKind::AllowedLoss
-            && matches!(
-                check.excuse,
-                Some(Excuse::AllowedBySettings | Excuse::AllowedByName)
-            ),
+        is_unpromised: is_unpromised(check),
+        is_unavoidable: check.is_unavoidable(),
     })
 }

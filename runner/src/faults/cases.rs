@@ -2,21 +2,26 @@
 //!
 //! The list depends only on the scenario, so a number identifies a case on every machine.
 
+use std::collections::BTreeSet;
+
 use isrlab_protocol::Profile;
 use isrlab_scenarios::file::{Fault, FaultKind, Node, Partitioner, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::{Arrivals, ClusterSpec};
-use isrlab_verdicts::AllowedLosses;
+use isrlab_verdicts::Severity;
 use itertools::{Itertools, chain};
 
 use super::classes::{Aim, Choice, Classes, written_topics};
-use super::table::{Kind, Role};
+use super::table::{Kind, Role, stops_uncleanly};
 use super::target::{MARGIN, Target, WRITE_TIME, fencing_time, removal_time};
 use super::template::{self, has_steady_load, kept_expectations};
 
 /// The length of the second fault of a pair.
 pub(crate) const SECOND_LENGTH: SimDuration = SimDuration::from_secs(10);
+
+/// The most cases of one combination. A longer list is incomplete, and must be refused.
+pub(crate) const CASES_MAX: usize = 100_000;
 
 /// When the second fault of a pair begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,21 +142,31 @@ impl Case {
         (start, second.kind.predicate(second.role))
     }
 
-    /// Returns what a loss fails if Kafka does not promise to prevent it.
-    pub fn allowed_losses(&self) -> AllowedLosses {
-        let destroying = self
+    /// Returns the brokers that its faults of some kinds hit.
+    fn brokers_hit_by(&self, is_wanted: fn(FaultKind) -> bool) -> BTreeSet<i32> {
+        let steps = self
             .steps()
-            .filter(|step| step.kind.fault_kind().loses_data());
-        let brokers = destroying.clone().flat_map(|step| step.target.ids());
-        if self.pair.is_some() && brokers.unique().count() > 1 {
-            AllowedLosses::FailNothing
-        } else if destroying
-            .into_iter()
-            .any(|step| step.kind == Kind::DiskLoss)
-        {
-            AllowedLosses::FailTests
-        } else {
-            AllowedLosses::FailExpectations
+            .filter(|step| is_wanted(step.kind.fault_kind()));
+        steps.flat_map(|step| step.target.ids()).copied().collect()
+    }
+
+    /// Returns what its faults ask of the cluster `spec`.
+    pub(crate) fn severity(&self, spec: &ClusterSpec) -> Severity {
+        let destroyed = self.brokers_hit_by(|kind| kind.loses_data());
+        let destroys_several_copies = self.pair.is_some() && destroyed.len() > 1;
+        let loses_disk = self.steps().any(|step| step.kind == Kind::DiskLoss);
+
+        // As in `isrlab fuzz`, a weaker setting must survive the faults that `min.insync.replicas=2` survives.
+        let stopped = self.brokers_hit_by(stops_uncleanly);
+        let mut partitions = spec.partitions().zip(spec.effective_min_isrs());
+        let exceeds_promise = partitions.any(|(partition, min_isr)| {
+            let replicas = partition.replicas.iter();
+            replicas.filter(|id| stopped.contains(id)).count() >= min_isr.max(2)
+        });
+        Severity {
+            loses_one_disk: loses_disk && !destroys_several_copies,
+            destroys_several_copies,
+            exceeds_promise,
         }
     }
 }
@@ -207,13 +222,14 @@ impl Cases {
             spec,
         };
         if !cases.template.producers.is_empty() {
-            cases.all = cases.list(faults_max);
+            cases.all = cases.list(profile, faults_max);
         }
         Ok(cases)
     }
 
-    fn list(&self, faults_max: u8) -> Vec<Case> {
-        let classes = Classes::of(&self.template, &self.spec);
+    fn list(&self, profile: &Profile, faults_max: u8) -> Vec<Case> {
+        let expectations = kept_expectations(&self.base, profile).collect_vec();
+        let classes = Classes::of(&self.template, &self.spec, &expectations);
         let mut singles = Vec::new();
         for Choice { role, target, aim } in classes.singles() {
             singles.extend(self.steps(role, Some(target), self.start(aim)));
@@ -223,6 +239,9 @@ impl Cases {
         if faults_max > 1 {
             for aim in classes.aims_of_pairs() {
                 pairs.extend(self.pairs(aim, &classes, &mut singles));
+                if pairs.len() > CASES_MAX {
+                    break;
+                }
             }
         }
         let singles = singles.into_iter().map(|first| Case { first, pair: None });

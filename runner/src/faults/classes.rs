@@ -7,8 +7,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_scenarios::Expectation;
 use isrlab_scenarios::file::{Node, ScenarioFile};
 use isrlab_sim::spec::{self, BrokerSpec, ClusterSpec};
+use isrlab_sim::summary::Subset;
 use itertools::{Itertools, chain};
 
 use super::table::Role;
@@ -22,7 +24,18 @@ pub(super) struct Aim<'a> {
     /// Its number within the topic.
     pub number: usize,
     pub partition: &'a spec::PartitionSpec,
+    /// Whether an expectation is about this partition alone.
+    is_named: bool,
 }
+
+impl Aim<'_> {
+    fn subject(self) -> Subject {
+        (self.topic, self.is_named.then_some(self.number))
+    }
+}
+
+/// The index of a topic, and the number of a partition if that needs faults of its own.
+type Subject = (usize, Option<usize>);
 
 /// A target, with its main role and the first partition in which it has that role.
 pub(super) struct Choice<'a> {
@@ -31,14 +44,16 @@ pub(super) struct Choice<'a> {
     pub aim: Aim<'a>,
 }
 
-/// A role for the topic with this index. The numbers say which sorts of brokers or racks have it.
-type Duty = (Role, usize, Vec<usize>);
+/// A role for one subject. The numbers say which sorts of brokers or racks have it.
+type Duty = (Role, Subject, Vec<usize>);
 
 /// The classes of one cluster.
 pub(super) struct Classes<'a> {
     file: &'a ScenarioFile,
     spec: &'a ClusterSpec,
     aims: Vec<Aim<'a>>,
+    /// The indexes of the topics that an expectation names, also through one of their producers.
+    named_topics: BTreeSet<usize>,
     /// The sorts of each broker, by its id.
     sorts: BTreeMap<i32, Sorts<'a>>,
 }
@@ -79,13 +94,33 @@ pub(super) fn written_topics(spec: &ClusterSpec) -> BTreeSet<usize> {
 }
 
 impl<'a> Classes<'a> {
-    pub(super) fn of(file: &'a ScenarioFile, spec: &'a ClusterSpec) -> Self {
+    /// `expectations` are those that apply to the runs.
+    pub(super) fn of(
+        file: &'a ScenarioFile,
+        spec: &'a ClusterSpec,
+        expectations: &[&Expectation],
+    ) -> Self {
+        // An expectation about one partition, topic or producer needs faults that hit it.
+        let subjects = expectations.iter().filter_map(|kept| kept.subject());
+        let subjects: &BTreeSet<_> = &subjects.collect();
+        let subsets = expectations.iter().filter_map(|kept| kept.subset());
+        let named_topics = subsets.flat_map(|subset| match subset {
+            Subset::Topic { index, .. } => vec![*index],
+            Subset::Producers(range) => range
+                .clone()
+                .map(|index| spec.producers[index].topic)
+                .collect(),
+            Subset::Formula(_) => Vec::new(),
+        });
+
         let aims = written_topics(spec).into_iter().flat_map(|topic| {
+            let name = &spec.topics[topic].name;
             let partitions = spec.topics[topic].partitions.iter().enumerate();
             partitions.map(move |(number, partition)| Aim {
                 topic,
                 number,
                 partition,
+                is_named: subjects.contains(&*format!("{name}-{number}")),
             })
         });
 
@@ -111,6 +146,7 @@ impl<'a> Classes<'a> {
             file,
             spec,
             aims: aims.collect(),
+            named_topics: named_topics.collect(),
             sorts: sorts.collect(),
         }
     }
@@ -127,7 +163,7 @@ impl<'a> Classes<'a> {
             for &aim in &self.aims {
                 let role_of_one = role.min(Role::Follower);
                 for &id in role.among(&aim.partition.replicas) {
-                    let duty = (role_of_one, aim.topic, vec![self.sorts[&id].broker]);
+                    let duty = (role_of_one, aim.subject(), vec![self.sorts[&id].broker]);
                     let target = Target::Brokers(vec![id]);
                     if self.may_be_active(&Node::Broker(id)) {
                         controllers.add(Role::Controller, &target, aim, duty.clone());
@@ -141,7 +177,7 @@ impl<'a> Classes<'a> {
             let replicas = &aim.partition.replicas;
             if let ids @ [_, _, ..] = Role::Followers.among(replicas) {
                 let sorts = ids.iter().map(|id| self.sorts[id].broker).sorted();
-                let duty = (Role::Followers, aim.topic, sorts.collect());
+                let duty = (Role::Followers, aim.subject(), sorts.collect());
                 let target = Target::Brokers(ids.iter().copied().sorted().collect());
                 followers.add(Role::Followers, &target, aim, duty);
             }
@@ -157,7 +193,7 @@ impl<'a> Classes<'a> {
                 } else {
                     Role::Follower
                 };
-                let duty = (role, aim.topic, vec![self.sorts[id].rack, copies]);
+                let duty = (role, aim.subject(), vec![self.sorts[id].rack, copies]);
                 racks.add(Role::Rack, &Target::rack(name, self.spec), aim, duty);
             }
         }
@@ -186,12 +222,6 @@ impl<'a> Classes<'a> {
     /// The number of pairs is the square of the number of faults. So topics that differ only in name and size share them.
     pub(super) fn aims_of_pairs(&self) -> Vec<Aim<'a>> {
         let spec = self.spec;
-        // An expectation about one topic or producer needs faults that hit it.
-        let tells_topics_apart = self
-            .file
-            .expectations
-            .iter()
-            .any(|table| table.of.is_some());
         let voters = |aim: &&Aim<'_>| {
             let replicas = aim.partition.replicas.iter();
             let voters = replicas.filter(|&&id| self.file.voters.contains(&Node::Broker(id)));
@@ -209,7 +239,7 @@ impl<'a> Classes<'a> {
         let different = most_voters_first.unique_by(|aim| {
             let sorts = aim.partition.replicas.iter().map(|id| self.sorts[id]);
             (
-                tells_topics_apart.then_some(aim.topic),
+                (aim.is_named || self.named_topics.contains(&aim.topic)).then_some(aim.subject()),
                 writers.get(&aim.topic),
                 aim.partition.min_isr(&spec.replication),
                 aim.partition.allows_unclean_election(&spec.replication),

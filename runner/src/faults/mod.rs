@@ -12,6 +12,6 @@ pub(crate) mod table;
 pub(crate) mod target;
 pub(crate) mod template;
 
-pub(crate) use cases::SECOND_LENGTH;
+pub(crate) use cases::{CASES_MAX, SECOND_LENGTH};
 pub use cases::{Case, Cases, Pair, Timing};
 pub use table::{Kind, Role, SLOW_DISK_EXTRA};

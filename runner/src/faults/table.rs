@@ -88,6 +88,11 @@ impl Kind {
     }
 }
 
+/// Whether a fault of this kind stops its brokers without a clean shutdown. The controller then distrusts their logs.
+pub(crate) fn stops_uncleanly(kind: FaultKind) -> bool {
+    kind == FaultKind::Crash || kind.loses_data()
+}
+
 /// The nodes that a fault hits, by their roles in one partition at the start of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {

@@ -88,6 +88,11 @@ impl Check {
         self.is_violated() && self.status == Status::Allowed
     }
 
+    /// Whether it is a violation that Kafka cannot prevent under the faults of its run.
+    pub fn is_unavoidable(&self) -> bool {
+        self.excuse == Some(Excuse::Unavoidable)
+    }
+
     /// Whether a required property was false where Kafka does not promise it.
     pub fn is_required_but_false(&self) -> bool {
         self.result == Observed::NotPromised && self.outcome.fails_command()

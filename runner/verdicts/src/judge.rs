@@ -1,5 +1,6 @@
 //! The one function that decides whether an observation passes.
 
+use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
 
 use crate::{CheckKind, Foreseen, Gap, Gate, Observation, Observed, Outcome};
@@ -59,22 +60,34 @@ pub enum Source {
     /// A simulation with random faults. Known bugs are findings there.
     Fuzzer,
     /// A simulation with faults of `isrlab worst`. Its table marks a run that depends on something not simulated.
-    FaultTable(AllowedLosses),
+    FaultTable(Severity),
     /// A run on real brokers. It asks whether that build has a bug, so nothing excuses a violated guarantee.
     RealBrokers,
     /// The search of a model.
     Model,
 }
 
-/// What a loss fails in `isrlab worst`, if Kafka does not promise to prevent it. That depends on the faults of its run.
+/// What the faults of one run of `isrlab worst` ask of Kafka. It decides which losses fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AllowedLosses {
-    /// A test fails, because safe settings survive these faults.
-    FailTests,
-    /// Only an expectation about losses fails.
-    FailExpectations,
-    /// Not even an expectation fails, because no settings survive these faults.
-    FailNothing,
+pub struct Severity {
+    /// Whether one broker loses its disk, and no other loses data. A test fails on a loss that the settings then allow.
+    pub loses_one_disk: bool,
+    /// Whether a pair of faults destroys data on several brokers. The settings are then not to blame for a loss.
+    pub destroys_several_copies: bool,
+    /// Whether `min.insync.replicas` replicas of a partition stop uncleanly. Kafka survives only fewer (KIP-966).
+    pub exceeds_promise: bool,
+}
+
+impl Severity {
+    /// Whether a violation is a loss, or the effect of one, that Kafka cannot prevent under these faults.
+    fn excuses(self, observation: &Observation) -> bool {
+        let is_by_fault = matches!(observation.cause, Some(Cause::PowerLoss | Cause::DiskLoss));
+        match observation.kind {
+            CheckKind::AllowedLoss => self.destroys_several_copies,
+            CheckKind::Guarantee => self.exceeds_promise && is_by_fault,
+            _ => false,
+        }
+    }
 }
 
 /// Why a violation or a missing test does not fail its command.
@@ -87,8 +100,10 @@ pub enum Excuse {
     AllowedByName,
     /// See [`Foreseen::KnownRisk`].
     KnownRisk,
-    /// Kafka promises nothing with these settings, and the command is no test or has [such faults](AllowedLosses).
+    /// Kafka promises nothing with these settings, and the command is no test, or its [faults](Severity) lose no disk.
     AllowedBySettings,
+    /// The [faults](Severity) that `isrlab worst` chose are more than Kafka promises to survive.
+    Unavoidable,
     /// The run would fail, but it belongs to a search for a threshold.
     Sought,
 }
@@ -107,13 +122,12 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
     use {CheckKind::*, Observed::*, Outcome::*};
     let is_test = policy.strictness.is_test();
     let is_real = policy.source == Source::RealBrokers;
-    let losses = match policy.source {
-        Source::FaultTable(losses) => Some(losses),
+    let severity = match policy.source {
+        Source::FaultTable(severity) => Some(severity),
         _ => None,
     };
-    let fails_on_losses = is_test && matches!(losses, None | Some(AllowedLosses::FailTests));
-    let is_unavoidable =
-        losses == Some(AllowedLosses::FailNothing) && observation.allowing_settings.is_some();
+    let fails_on_losses = is_test && severity.is_none_or(|severity| severity.loses_one_disk);
+    let is_unavoidable = severity.is_some_and(|severity| severity.excuses(observation));
     let is_search = matches!(policy.source, Source::ThresholdSearch { .. });
     let seeks_failure = policy.source
         == Source::ThresholdSearch {
@@ -132,14 +146,12 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (Violated(_), Guarantee) if is_real => (Failed, None),
         (Violated(_), Probe) => (Passed, Some(Excuse::Expected)),
         (Violated(Foreseen::Expected), _) => (Tolerated, Some(Excuse::Expected)),
+        (Violated(_), _) if is_unavoidable => (Tolerated, Some(Excuse::Unavoidable)),
         (Violated(_), _) if is_allowed() && !is_real => (Tolerated, Some(Excuse::AllowedByName)),
         (Violated(Foreseen::KnownRisk), _) if policy.source != Source::Fuzzer => {
             (Tolerated, Some(Excuse::KnownRisk))
         }
         (Violated(_), AllowedLoss) if !fails_on_losses => {
-            (Tolerated, Some(Excuse::AllowedBySettings))
-        }
-        (Violated(_), Expectation) if is_unavoidable => {
             (Tolerated, Some(Excuse::AllowedBySettings))
         }
         (Violated(_), _) if is_search => (Tolerated, Some(Excuse::Sought)),
@@ -154,7 +166,7 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (NotTested(Gap::ScenarioChanged), _) if policy.strictness != Strictness::Strict => {
             (NotApplicable, None)
         }
-        (NotTested(_), NotSimulated) if losses.is_some() => (NotApplicable, None),
+        (NotTested(_), NotSimulated) if severity.is_some() => (NotApplicable, None),
         (NotTested(_), Part | NotSimulated) if is_allowed() => {
             (Passed, Some(Excuse::AllowedByName))
         }

@@ -29,7 +29,7 @@ pub use explanation::{
 pub use finding::Finding;
 pub use gate::{Gate, GateError};
 pub use isrlab_scenarios::{Margin, Measurement, Side};
-pub use judge::{AllowedLosses, Excuse, Judgement, Policy, Source, Strictness, judge};
+pub use judge::{Excuse, Judgement, Policy, Severity, Source, Strictness, judge};
 pub use observation::{CheckKey, Foreseen, Gap, InvariantFacts, Observation, Observed, Violation};
 pub use outcome::Outcome;
 pub use total::CheckTotal;

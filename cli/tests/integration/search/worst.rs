@@ -111,6 +111,34 @@ fn pairs_show_which_known_loss_each_version_has() {
 }
 
 #[test]
+fn more_unclean_shutdowns_than_kafka_survives_fail_nothing() {
+    let lab = lab_with("[[expect]]\nthat = 'all is kept'\nholds = 'records_lost == 0'\n");
+    let pairs = "--faults 2 --set fuzz.kinds=crash,disk-loss --set fixed=all";
+    lab.run_line(&format!("{WORST} {pairs}"))
+        .code(0)
+        .out_has("Losses that Kafka does not promise to prevent");
+
+    let names = lab.names("w");
+    let loses = |name: &&String| name.starts_with("followers-crash+leader-disk-loss");
+    let saved = format!("w/{}", names.iter().find(loses).expect("it has a row"));
+    assert!(lab.read(&saved).contains("allow = [\"disk-loss\"]"));
+    lab.run_line(&format!("isrlab replay {saved} --strict --no-files"))
+        .code(0)
+        .out_has("acknowledged records were lost");
+}
+
+#[test]
+fn a_test_fails_if_one_lost_disk_has_the_only_copy() {
+    let lab = lab_with("");
+    let pairs = "--faults 2 --set fuzz.kinds=shutdown,disk-loss --set fixed=all";
+    let weak = format!("{WORST} {pairs} --set min.insync.replicas=1");
+    lab.run_line(&weak).code(0);
+    lab.run_line(&format!("{weak} --strict"))
+        .code(1)
+        .out_has("min.insync.replicas=1 allows that");
+}
+
+#[test]
 fn more_equal_brokers_add_no_case() {
     let lab = lab_with("");
     let cases = |brokers: u32| {
@@ -133,6 +161,50 @@ fn the_one_topic_with_two_replicas_is_found() {
     let rows = lab.rows("w/worst.csv");
     let blocks = |row: &Row| row["targets"] == "broker 3" && outage_s(row) > 19.0;
     assert!(rows.iter().any(blocks), "{rows:?}");
+    assert!(lab.read("w/ranking.svg").contains("audit-0: "));
+}
+
+#[test]
+fn profiles_are_compared_on_the_same_brokers_and_with_their_readers() {
+    let lab = lab_with(
+        "[[topic]]\nname = 'audit'\nreplicas = [2, 3]\n\
+         [[producer]]\nname = 'auditor'\ntopic = 'audit'\nrate = '2/s'\n\
+         [[consumer]]\nname = 'reader'\ntopic = 'orders'\n",
+    );
+    let profiles = "--profile kafka-4.3 --profile kafka-4.4";
+    let got = lab.run_line(&format!("{WORST} --set fuzz.kinds=pause {profiles}"));
+    // Both versions have the same reasons, so no row names a profile.
+    assert!(!got.out.contains("kafka-4.3:"), "{}", got.shown());
+    got.code(0).out_has("readers");
+}
+
+#[test]
+fn an_expectation_about_one_partition_gets_faults_of_its_brokers() {
+    let lab = Lab::new();
+    let cluster = CLUSTER.replace("replication.factor", "partitions = 12\nreplication.factor");
+    let expectation =
+        "that = 'stays in sync'\nof = 'orders-5'\nevents = [{ change = 'isr-shrink', at = [] }]";
+    lab.write("c.toml", format!("{cluster}[[expect]]\n{expectation}\n"));
+    lab.run_line(&format!(
+        "{WORST} --set fuzz.kinds=shutdown --set brokers=12"
+    ))
+    .code(1)
+    .out_has("✗ stays in sync");
+}
+
+#[test]
+fn too_many_pairs_are_refused() {
+    let topic = |number| {
+        format!(
+            "[[topic]]\nname = 't{number}'\nreplication.factor = 3\n\
+             [[producer]]\nname = 'p{number}'\ntopic = 't{number}'\nrate = '1/s'\n\
+             linger.ms = {number}\n"
+        )
+    };
+    let lab = lab_with(&(10..70).map(topic).collect::<String>());
+    lab.run_line(&format!("{WORST} --faults 2"))
+        .code(2)
+        .err_has("more than 100000 faults and pairs");
 }
 
 #[test]

@@ -153,6 +153,7 @@ fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
             ", which replication cannot prevent"
         }
         Some(Excuse::AllowedBySettings) => ", which the settings allow",
+        Some(Excuse::Unavoidable) => ", which Kafka does not promise to prevent",
         Some(Excuse::Expected) => ", as the scenario expects",
     }
 }

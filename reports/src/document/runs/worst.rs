@@ -46,15 +46,17 @@ pub fn worst(results: &PlanResults, figures: &[Figure], folder: Option<&Folder>)
         .rows
         .iter()
         .partition(|row| plan.axes.is_empty() && row.worst.run.is_unpromised());
-    let others = others(plan, ranking);
-    let lines = |rows: &[&'_ RankingRow]| rows.iter().map(|row| Line::of(plan, row)).collect_vec();
-    let main = table(results, &cases, chain!(lines(&promised), others).collect());
+    let lines = |rows: &[&'_ RankingRow], is_unpromised| {
+        let shown = rows.iter().map(|row| Line::of(plan, row));
+        chain!(shown, others(plan, ranking, is_unpromised)).collect_vec()
+    };
+    let main = table(results, &cases, lines(&promised, false));
     let sections = vec![
         Section::new("ranking", "The worst faults", [main]).without_title_in_text(),
         Section::new(
             "unpromised",
             "Losses that Kafka does not promise to prevent",
-            [table(results, &cases, lines(&unpromised))],
+            [table(results, &cases, lines(&unpromised, true))],
         )
         .with_title_in_text(),
         Section::new("watch", "Watch a fault", saved_files(plan, ranking, folder))
@@ -165,19 +167,18 @@ fn marked<'a>(
     }
 }
 
-/// Returns lines for the faults that no row has.
-fn others(plan: &Plan, ranking: &Ranking) -> Vec<Line> {
+/// Returns lines for the faults that no row has: those with an unpromised loss, or else all the others.
+fn others(plan: &Plan, ranking: &Ranking, is_unpromised: bool) -> Vec<Line> {
     if !plan.axes.is_empty() {
         return Vec::new();
     }
 
-    let cells = ranking.rows.iter().flat_map(|row| &row.cells);
+    let is_own = |run: &RankedRun| run.is_unpromised() == is_unpromised;
+    let rows = ranking.rows.iter().filter(|row| is_own(&row.worst.run));
+    let cells = rows.flat_map(|row| &row.cells);
     let shown: BTreeSet<_> = cells.map(|&cell| plan.case(cell).name()).collect();
-    let hidden = ranking
-        .runs
-        .values()
-        .flatten()
-        .filter(|run| !shown.contains(&plan.case(run.cell).name()));
+    let runs = ranking.runs.values().flatten();
+    let hidden = runs.filter(|run| is_own(run) && !shown.contains(&plan.case(run.cell).name()));
     let harmful = hidden.clone().filter(|run| run.adds_harm);
     let harmful_cells: BTreeSet<_> = harmful.clone().map(|run| run.cell).collect();
     let harmless = hidden
@@ -293,7 +294,10 @@ fn saved_files(plan: &Plan, ranking: &Ranking, folder: Option<&Folder>) -> Vec<B
     let shown = ranking.rows.iter().map(|row| &row.worst.run).cloned();
     let shown = shown.sorted_by(RankedRun::by_rank).collect_vec();
     let file_of = |run: &RankedRun| ranking.files.get(&(run.cell, run.seed));
-    let worst = Ranking::worst_avoidable(plan, &shown).and_then(file_of);
+    let worst = shown
+        .iter()
+        .find(|run| run.is_avoidable())
+        .and_then(file_of);
     let Some((folder, worst)) = folder.zip(worst) else {
         return Vec::new();
     };
@@ -386,16 +390,21 @@ fn entry(
     let plan = &results.plan;
     let total = problem.main.quoted();
     // The table already has the runs and the cause of such a loss.
-    if total.check.excuse == Some(Excuse::AllowedBySettings)
-        && total.check.kind == CheckKind::AllowedLoss
-    {
+    if matches!(
+        total.check.excuse,
+        Some(Excuse::AllowedBySettings | Excuse::Unavoidable)
+    ) {
         let mut entry = problems::explained(results, problem);
         entry.lines.clear();
-        let setting = total.check.allowed_by().unwrap_or_default();
-        entry.add(
-            Label::Why,
-            format!("With {setting}, Kafka does not promise to survive these faults."),
-        );
+        let why = match total.check.allowed_by() {
+            Some(setting) => {
+                format!("With {setting}, Kafka does not promise to survive these faults")
+            }
+            None => "Kafka survives unclean shutdowns of at most min.insync.replicas - 1 replicas"
+                .to_owned(),
+        };
+        let cause = total.check.cause_label().unwrap_or_default();
+        entry.add(Label::Why, format!("{why} (cause: {cause})."));
         return entry;
     }
 

@@ -11,7 +11,7 @@ use itertools::Itertools;
 
 use super::{Cell, Plan, options};
 use crate::execution::command_kind::CommandKind;
-use crate::faults::{Case, Cases, Kind};
+use crate::faults::{CASES_MAX, Case, Cases, Kind};
 use crate::{RunError, Source};
 
 /// The default number of seeds of a single fault, and of the worst pairs.
@@ -84,7 +84,7 @@ impl Plan {
     /// Returns the cases of the cell's combination.
     ///
     /// # Errors
-    /// If the scenario is invalid with the values of this cell, or has no case.
+    /// If the scenario is invalid with the values of this cell, or has no case or too many.
     pub fn cases(&self, cell: usize) -> Result<Arc<Cases>, RunError> {
         let Some(faults) = &self.faults else {
             return Err(RunError::refused("the plan has the scenario's own faults"));
@@ -97,7 +97,7 @@ impl Plan {
 
         let base = self.prepare(combination)?.scenario;
         let cases = Cases::new(base, self.profile(cell), faults.faults_max)?;
-        refuse_if_empty(&cases, self)?;
+        check_cases(&cases, self)?;
         Ok(known.entry(combination).or_insert(Arc::new(cases)).clone())
     }
 
@@ -120,15 +120,15 @@ impl Plan {
         let scenario = cases.base.with_file(cases.file(case))?;
         let mut cell = self.cell_with(number, scenario)?;
         cell.policy.gate = self.gate.with_scenario(&cases.base);
-        cell.policy.source = Source::FaultTable(case.allowed_losses());
+        cell.policy.source = Source::FaultTable(case.severity(&cases.spec));
         cell.spec.ends_after_recovery = cases.ends_after_recovery;
         cell.lasts_until_recovery = true;
         Ok(cell)
     }
 }
 
-/// Says why a scenario has nothing to try.
-fn refuse_if_empty(cases: &Cases, plan: &Plan) -> Result<(), RunError> {
+/// Refuses a scenario that has nothing to try, or too much.
+fn check_cases(cases: &Cases, plan: &Plan) -> Result<(), RunError> {
     let name = &plan.reference;
     if cases.base.file().producers.is_empty() {
         return Err(RunError::refused(format!(
@@ -140,6 +140,11 @@ fn refuse_if_empty(cases: &Cases, plan: &Plan) -> Result<(), RunError> {
         return Err(RunError::refused(format!(
             "fuzz.kinds has no kind of fault that isrlab worst tries\n  accepted: {}",
             kinds.map(|kind| kind.name()).join(", ")
+        )));
+    }
+    if cases.all.len() > CASES_MAX {
+        return Err(RunError::refused(format!(
+            "{name} has more than {CASES_MAX} faults and pairs to try\n  accepted: fewer kinds in fuzz.kinds, or fewer topics with settings of their own"
         )));
     }
     // A saved scenario states its seed, and TOML has only signed integers.

@@ -16,7 +16,7 @@ use super::replaced::{as_written, untested_expectations, untested_invariants};
 use crate::execution::unused;
 use crate::{
     CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
-    PlanResults, Policy, RankedRun, Ranking, Rounds, RunError, RunRecord, Source, Stop,
+    PlanResults, RankedRun, Ranking, Rounds, RunError, RunRecord, Stop,
 };
 
 pub use crate::faults::{Case, Cases, Kind, Pair, Role, SLOW_DISK_EXTRA, Timing};
@@ -165,14 +165,9 @@ impl Alone {
 }
 
 /// Leaves a record with the checks that count in `isrlab worst`, and names them as the user's scenario does.
-///
-/// # Panics
-/// If the record's cell has no case.
 pub fn judged(plan: &Plan, mut record: RunRecord) -> RunRecord {
-    let policy = Policy {
-        source: Source::FaultTable(plan.case(record.cell).allowed_losses()),
-        ..plan.policy()
-    };
+    let policy = plan.policy();
+    let has_unavoidable_loss = record.checks.iter().any(Check::is_unavoidable);
     let has_violation = record
         .checks
         .iter()
@@ -182,6 +177,10 @@ pub fn judged(plan: &Plan, mut record: RunRecord) -> RunRecord {
         // The table shows the harm. A fault may have no effect, as on a broker that has already stopped.
         _ if check.kind.is_harm() => false,
         CheckId::Fault(_) => false,
+        // Such a loss fails nothing, and neither do the failed records and the waits that follow from it.
+        CheckId::Expectation(_) | CheckId::Invariant(_) if has_unavoidable_loss => {
+            policy.gate.demands(check)
+        }
         // `gaps` names each topic without a producer, even if it has records.
         CheckId::Part(ScenarioPart::Topic(_)) => false,
         // A partition that stays offline also cuts its run short.

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_sim::event::Cause;
 use itertools::Itertools;
 
 use crate::{Damage, Explained, Plan, RankedRun, Ranking, RankingRow, Reason, RunError};
@@ -79,7 +80,7 @@ impl Selection<'_> {
         let worst = ranking
             .runs
             .values()
-            .filter_map(|runs| Ranking::worst_avoidable(self.plan, runs));
+            .filter_map(|runs| runs.iter().find(|run| run.is_avoidable()));
         let best_first = worst.sorted_by(|one, other| other.by_rank(one));
         best_first.map(|run| self.row(run)).collect()
     }
@@ -111,18 +112,10 @@ impl Selection<'_> {
                 continue;
             }
 
-            let names: BTreeSet<_> = row
-                .cells
-                .iter()
-                .map(|&cell| plan.case(cell).name())
-                .collect();
             for (&other, runs) in &ranking.runs {
                 if other == combination {
                     row.under_profiles.push(row.worst.clone());
-                } else if let Some(same) = runs
-                    .iter()
-                    .find(|run| names.contains(&plan.case(run.cell).name()))
-                {
+                } else if let Some(same) = worst_of_same_faults(plan, &row, runs) {
                     row.under_profiles.push(self.explain(same)?);
                 }
             }
@@ -192,6 +185,28 @@ impl Selection<'_> {
     }
 }
 
+/// Returns the first of another profile's `runs` that has a fault of the `row`.
+///
+/// It has the same targets too, unless that profile has other ones. For example, ZooKeeper has no voters.
+fn worst_of_same_faults<'a>(
+    plan: &Plan,
+    row: &RankingRow,
+    runs: &'a [RankedRun],
+) -> Option<&'a RankedRun> {
+    let identity = |cell| {
+        let case = plan.case(cell);
+        (case.name(), case.targets().collect_vec())
+    };
+    let faults: BTreeSet<_> = row.cells.iter().map(|&cell| identity(cell)).collect();
+    let names: BTreeSet<_> = faults.iter().map(|(name, _)| name).collect();
+
+    let same = runs.iter().find(|run| faults.contains(&identity(run.cell)));
+    same.or_else(|| {
+        runs.iter()
+            .find(|run| names.contains(&plan.case(run.cell).name()))
+    })
+}
+
 /// Returns the cell and the seed of the first run with the longest outage, apart from those that are shown apart.
 fn longest_outage<'a>(runs: impl Iterator<Item = &'a RankedRun>) -> Option<(usize, u64)> {
     let promised = runs.filter(|run| !run.is_unpromised());
@@ -205,6 +220,12 @@ fn class(plan: &Plan, run: &RankedRun) -> (bool, bool) {
     (run.is_unpromised(), plan.case(run.cell).is_wide())
 }
 
+/// Returns the cause of a run's violation, and the setting that allows it.
+fn blame(run: &RankedRun) -> Option<(Cause, Option<&String>)> {
+    let violation = run.violation.as_ref()?;
+    Some((violation.cause, violation.allowed_by.as_ref()))
+}
+
 /// Whether the table can take another row for this run.
 fn has_room(plan: &Plan, rows: &[RankingRow], run: &RankedRun) -> bool {
     let own @ (is_unpromised, is_wide) = class(plan, run);
@@ -216,17 +237,20 @@ fn has_room(plan: &Plan, rows: &[RankingRow], run: &RankedRun) -> bool {
         ROWS_MAX
     };
 
-    // Each bug gets a row in any case. There are few, and they are what the user must know.
+    // Each bug gets a row in any case, and so does each reason for an unpromised loss. There are few, and they are
+    // what the user must know.
     let is_bug = run.cause().is_some_and(|cause| cause.is_known_bug());
-    let is_new = rows.iter().all(|row| row.worst.run.cause() != run.cause());
+    let is_new = rows.iter().all(|row| blame(&row.worst.run) != blame(run));
     let rivals = rows.iter().filter(|row| class(plan, &row.worst.run) == own);
-    (is_bug && is_new) || rivals.count() < limits[usize::from(is_wide)]
+    ((is_bug || is_unpromised) && is_new) || rivals.count() < limits[usize::from(is_wide)]
 }
 
 /// Whether two runs can share a row. The number of records that a violation affects is mostly chance.
 fn has_same_harm(plan: &Plan, one: &RankedRun, other: &RankedRun) -> bool {
-    let traits = |run: &RankedRun| (run.cause(), run.damage.lost > 0.0, class(plan, run));
+    let traits = |run: &RankedRun| (run.damage.lost > 0.0, class(plan, run));
     let marks = |run: &RankedRun| (run.failed.is_empty(), run.not_simulated.is_empty());
     let has_like_damage = marks(one) == marks(other) && one.damage.is_like(other.damage);
-    (one.violation.is_some() || has_like_damage) && traits(one) == traits(other)
+    (one.violation.is_some() || has_like_damage)
+        && traits(one) == traits(other)
+        && blame(one) == blame(other)
 }

@@ -12,6 +12,7 @@ use isrlab_sim::spec::{ClusterSpec, FaultTrigger, MessageKind, REPLICAS_MAX, Top
 use itertools::Itertools;
 
 use super::FuzzRandom;
+use crate::faults::table::stops_uncleanly;
 use crate::faults::target::restart_after_min;
 use crate::search::fuzz::Visit;
 
@@ -376,7 +377,7 @@ impl FaultContext<'_> {
         }
 
         let mut stopped = Vec::new();
-        for fault in faults().filter(|fault| fault.kind == Crash || fault.kind.loses_data()) {
+        for fault in faults().filter(|fault| stops_uncleanly(fault.kind)) {
             // A role can stand for another broker each time.
             let is_role = !matches!(fault.broker, Some(BrokerRef::Id(_)));
             if is_role && fault.every.is_some() {
