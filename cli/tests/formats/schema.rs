@@ -57,7 +57,7 @@ fn wrong_keys_and_values_are_not_valid() {
     for (from, to) in [
         ("title = 'T'\n", ""),
         ("'1s'", "1"),
-        ("'1s'", "'1 s'"),
+        ("'1s'", "'1 x'"),
         ("brokers = 1", "brokers = 0"),
         ("brokers = 1", "broker = 1"),
         ("name = 't'", "name = ''"),

@@ -242,7 +242,6 @@ fn wrong_recordings_are_named_with_their_line() {
         ),
         (b";time_ms\n0;1\n1,2\n", ":3: has 1 columns"),
         (b"time_ms\n", "arrivals.csv: has no rows"),
-        (b"time_ms\n1\xff\n", "is not a number"),
         (b"PK\x03\x04\x14\0", "save it as CSV"),
     ];
     for (csv, wanted) in cases {

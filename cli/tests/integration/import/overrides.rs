@@ -112,14 +112,14 @@ fn seeds_give_statistics() {
         "--seed",
         "10",
         "--seeds",
-        "5",
+        "8",
         "--out",
         "out",
     ];
     let got = lab
         .run(&args)
         .code(0)
-        .out_has("seeds 10 to 14")
+        .out_has("seeds 10 to 17")
         .out_has("metric min median max");
     let json = lab
         .run(&[&args[..], &["--format", "json"]].concat())
@@ -133,7 +133,7 @@ fn seeds_give_statistics() {
     };
     assert_eq!(
         (number("runs"), json["runs_finished"].as_u64()),
-        (5.0, Some(5))
+        (8.0, Some(8))
     );
     assert!(
         number("min") < number("mean") && number("mean") < number("max"),

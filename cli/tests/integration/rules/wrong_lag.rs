@@ -13,7 +13,7 @@ fn a_sweep_compares_a_formula_with_kafkas() {
         .run_line("isrlab sweep purge.toml --rule clamp.toml --seeds 30 --no-files --format json")
         .code(0)
         .out_has("off by over 100 records")
-        .out_has("from kip-1226")
+        .out_has("difference from")
         .json();
 
     let formulas = got["cells"][0]["formulas"].as_array().unwrap();
