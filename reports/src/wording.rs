@@ -7,7 +7,7 @@ use isrlab_protocol::TimeMs;
 use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
-use isrlab_runner::estimates::{ConfidenceInterval, Difference};
+use isrlab_runner::estimates::{ConfidenceInterval, Difference, INTERVAL_SEEDS_MIN, Possible};
 use isrlab_runner::{Check, CheckKind, Excuse, Measurement, Observed, Side, Statistic, Violation};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
@@ -216,11 +216,12 @@ pub(crate) fn shown_and_closest(
 /// Formats a mean and its interval in one unit: `9.6 ± 4.7 s`, or `21 s (8 to 60)` if the mean is not in the middle.
 /// A share is in percentage points.
 ///
-/// The numbers get the decimals that show two digits of the shorter margin.
+/// The numbers get the decimals that show two digits of the shorter margin. A `±` never reaches beyond `min` or `max`.
 pub(crate) fn with_interval(
     statistic: Statistic,
     mean: f64,
     ConfidenceInterval { low, high }: ConfidenceInterval,
+    (min, max): Possible,
 ) -> String {
     /// Up to this ratio of the two margins, the longer one stands for both.
     const SYMMETRIC_RATIO_MAX: f64 = 1.25;
@@ -230,7 +231,8 @@ pub(crate) fn with_interval(
 
     let longer = (mean - low).max(high - mean);
     let shorter = (mean - low).min(high - mean);
-    let is_symmetric = longer <= SYMMETRIC_RATIO_MAX * shorter;
+    let is_symmetric =
+        longer <= SYMMETRIC_RATIO_MAX * shorter && longer <= (mean - min).min(max - mean);
     let margin = if is_symmetric || shorter <= 0.0 {
         longer
     } else {
@@ -286,7 +288,14 @@ pub(crate) fn difference(statistic: Statistic, difference: &Difference) -> Strin
     match difference.interval {
         Some(interval) if pairs.differ() => {
             let sign = if mean > 0.0 { "+" } else { "" };
-            format!("{sign}{}", with_interval(statistic, mean, interval))
+            // An interval that excludes 0 must also read that way.
+            let (min, max) = pairs.possible();
+            let min = if interval.low > 0.0 { 0.0 } else { min };
+            let max = if interval.high < 0.0 { 0.0 } else { max };
+            format!(
+                "{sign}{}",
+                with_interval(statistic, mean, interval, (min, max))
+            )
         }
         _ if mean == 0.0 || seeds == 1 => signed(statistic, mean),
         _ => format!(
@@ -296,6 +305,23 @@ pub(crate) fn difference(statistic: Statistic, difference: &Difference) -> Strin
             some_seeds(pairs.agreeing(), seeds)
         ),
     }
+}
+
+/// Says why some of the shown differences have no interval, although they have enough seeds.
+pub(crate) fn missing_intervals(shown: &[Difference]) -> Option<&'static str> {
+    let lacking = shown
+        .iter()
+        .filter(|difference| difference.interval.is_none() && difference.pairs.differ());
+    let values = lacking.map(|difference| difference.pairs.difference);
+    let mut values = values
+        .filter(|values| values.count() >= INTERVAL_SEEDS_MIN)
+        .peekable();
+    values.peek()?;
+    Some(if values.all(|values| values.is_constant()) {
+        "A change that is equal in all seeds has no interval."
+    } else {
+        "A change has no interval if too few of its seeds vary; raise --seeds."
+    })
 }
 
 /// Returns a text such as `1 of 8 seeds`.

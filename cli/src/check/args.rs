@@ -88,7 +88,7 @@ pub(crate) struct Common {
     /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr and cluster
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
-    /// Write results.csv, report.html and the counterexamples (as text, JSON and, where possible, a scenario) to this folder. A probe's counterexample needs --property
+    /// Write results.csv, report.html and the counterexamples (as text, JSON and, where possible, a scenario) to this folder. A probe gets such files only with --property, or with a --show that prints all counterexamples
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub out: Option<PathBuf>,
 }

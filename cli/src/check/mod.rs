@@ -175,7 +175,7 @@ fn write_folder(
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
     folder.write("results.csv", &results_csv(results))?;
-    let files = counterexample_files(results, named);
+    let files = counterexample_files(results, named, view);
     for (name, content) in &files {
         folder.write(name, content)?;
     }
@@ -254,10 +254,16 @@ fn save(results: &ModelCheckResults, file: &Path) -> Result<PathBuf, RunError> {
 
 /// Returns each counterexample as text, as JSON and, if the simulator can replay it, as a scenario.
 ///
-/// Most probes have a counterexample by design. So a probe gets files only if it is `named`, or fails the check.
-fn counterexample_files(results: &ModelCheckResults, named: &[String]) -> Vec<(String, Vec<u8>)> {
+/// Most probes have a counterexample by design. So a probe gets files only if it is `named`, if it fails the check,
+/// or if `--show` asks for all counterexamples.
+fn counterexample_files(
+    results: &ModelCheckResults,
+    named: &[String],
+    view: &CheckView,
+) -> Vec<(String, Vec<u8>)> {
     let is_wanted = |cell: &&ModelCell| {
         cell.kind != PropertyKind::Probe
+            || view.counterexamples.is_some()
             || named.contains(&cell.property)
             || results.is_failure(cell)
     };

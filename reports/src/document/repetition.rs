@@ -84,6 +84,14 @@ impl Document {
             }
             verdict => *verdict = Some(Headline::new(outcome, "the tables differ")),
         }
+        if worst == Agreement::Different
+            && original.version != VERSION
+            && let Some(verdict) = &mut self.verdict
+        {
+            verdict
+                .remarks
+                .push("Another version of isrlab wrote the folder.".to_owned());
+        }
 
         self.data["repetition"] = json!({
             "folder": path.to_string(),
@@ -99,7 +107,11 @@ impl Document {
 fn versions(original: &Original) -> String {
     let version = &original.version;
     if version != VERSION {
-        format!("The version differs: isrlab {version} wrote the folder, and this is {VERSION}.")
+        format!(
+            "The version differs: isrlab {version} wrote the folder, and this is {VERSION}. \
+             Versions differ in what they simulate and compute; CHANGELOG.md lists the changes. \
+             To get the same tables, use isrlab {version}."
+        )
     } else if original.has_first_format {
         format!("An earlier build of isrlab {version} wrote the folder, in an older format.")
     } else {

@@ -18,7 +18,7 @@ const INTERVAL: Extent = (-0.04, 0.04);
 /// The free space at each end of the x axis, as a share of the data's range.
 const PADDING_SHARE: f64 = 0.03;
 
-/// Builds a figure for each metric that a key changes.
+/// Builds a figure for each metric that a key changes by enough to matter, or that `--plot` names.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     let metrics = grid.metrics().into_iter();
     metrics.filter_map(|metric| figure(grid, metric)).collect()
@@ -57,8 +57,12 @@ fn figure(grid: &Grid<'_>, metric: Statistic) -> Option<Figure> {
         });
     }
 
+    // The axis would stretch a negligible effect over the whole width.
+    let is_relevant =
+        |effect: &Effect| effect.metric == metric && effect.difference.pairs.is_relevant(metric);
+    let is_wanted = plan.plots.contains(&metric) || grid.results.effects.iter().any(is_relevant);
     let (low, high) = extent(ends);
-    if low == high {
+    if low == high || !is_wanted {
         return None;
     }
 

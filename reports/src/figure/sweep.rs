@@ -56,8 +56,8 @@ const LINEAR_FACTOR_MAX: f64 = 20.0;
 /// each category's width.
 const CATEGORY_SHARE: f64 = 0.6;
 /// In a category, each curve is a short horizontal line. This is half of that line's length, as a share of the width
-/// available to the curve. It is below 0.5, so that neighbouring lines do not touch.
-const LEVEL_HALF_WIDTH: f64 = 0.4;
+/// available to the curve. A longer line would look like an error bar.
+const LEVEL_HALF_WIDTH: f64 = 0.08;
 
 /// A colour of a heat map that the legend explains.
 #[derive(Clone, Copy)]
@@ -746,10 +746,9 @@ impl<'a> XAxis<'a> {
         index: usize,
         count: usize,
     ) -> [Series; 3] {
-        // Within a category, the curves stand side by side around its middle.
         let room = CATEGORY_SHARE / count as f64;
         let shift = if self.has_categories {
-            room * (index as f64 - (count - 1) as f64 / 2.0)
+            shift_in_category(index, count)
         } else {
             0.0
         };
@@ -789,7 +788,7 @@ impl<'a> XAxis<'a> {
     /// Adds the x axis and the legend to a figure, and notes on overlapping lines and error bars to its caption.
     fn finish(self, mut figure: Figure, legend_title: String) -> Figure {
         let lines = figure.series().filter(|series| series.is_named_line());
-        let legend = lines.unique_by(|line| &line.name).cloned().collect();
+        let legend = lines.unique_by(|line| &line.name).cloned().collect_vec();
 
         let are_equal = |[first, second]: [&Series; 2]| {
             matches!(first.data, Data::Points(..)) && first.data == second.data
@@ -826,7 +825,13 @@ impl<'a> XAxis<'a> {
             Some((_, key)) => key.axis(self.is_logarithmic),
             None => (String::new(), vec![String::new()]),
         };
-        let mut x_ticks = None;
+        // Without a key, the names of the curves label the axis.
+        let mut x_ticks = self.key.is_none().then(|| {
+            let lines = legend.iter().enumerate();
+            let ticks = lines
+                .map(|(index, line)| (shift_in_category(index, legend.len()), line.name.clone()));
+            ticks.collect()
+        });
         if let Some((_, key)) = self.key
             && let Some((title, ticks)) = key.round_axis(self.is_logarithmic)
         {
@@ -872,6 +877,11 @@ impl<'a> XAxis<'a> {
             ..figure
         }
     }
+}
+
+/// Returns the distance of a curve from the middle of its category, in which `count` curves stand side by side.
+fn shift_in_category(index: usize, count: usize) -> f64 {
+    CATEGORY_SHARE / count as f64 * (index as f64 - (count - 1) as f64 / 2.0)
 }
 
 /// Returns the estimate of the cell at `point`, or an empty estimate if that cell has no result.

@@ -90,13 +90,15 @@ impl Estimate {
             Some(ConfidenceInterval { low, high }) if metric.is_share() => {
                 format!("{} to {}", format(low), format(high))
             }
-            Some(interval) => return wording::with_interval(metric, mean, interval),
+            Some(interval) => {
+                return wording::with_interval(metric, mean, interval, values.possible());
+            }
             None if values.is_constant() => return format(mean),
             None if values.min() == Some(0.0) => format!("above 0 in {}", seeds(values.positive())),
             None if values.count() < INTERVAL_SEEDS_MIN => return format(mean),
             None => {
                 let farthest = values.farthest();
-                format!("{} in {}", format(farthest.value), seeds(farthest.count))
+                format!("{} had {}", seeds(farthest.count), format(farthest.value))
             }
         };
         format!("{} ({remark})", format(mean))

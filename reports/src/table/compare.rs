@@ -1,5 +1,6 @@
 //! Compares the tables of a repetition with those of the original folder, one row at a time.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
@@ -13,7 +14,7 @@ use crate::human::{counted, listed};
 
 /// The most characters of a value that a message quotes.
 const QUOTED_CHARS_MAX: usize = 60;
-/// More added columns than this are counted, not named.
+/// More columns than this are counted, not named.
 const NAMED_MAX: usize = 3;
 
 /// How closely a table was repeated, from best to worst.
@@ -88,13 +89,16 @@ fn table(
             format!("was changed after isrlab wrote it, and {place}{damage}"),
         ),
         Values::Differ(place) => (Agreement::Different, place),
-        Values::Equal { added } if added.len() > NAMED_MAX => (
-            Agreement::SameValues,
-            format!("has {}", counted(added.len(), "new column")),
+        Values::Equal { added } if !added.is_empty() && written == new => (
+            Agreement::Different,
+            format!(
+                "has lost {} since isrlab wrote it{damage}",
+                named(&added, "column")
+            ),
         ),
         Values::Equal { added } if !added.is_empty() => (
             Agreement::SameValues,
-            format!("now also has {}", listed(added)),
+            format!("now also has {}", named(&added, "new column")),
         ),
         Values::Equal { .. } if found == new => (Agreement::Identical, String::new()),
         Values::Equal { .. } => (
@@ -102,6 +106,15 @@ fn table(
             "has other line ends or quotes, or another order of columns".to_owned(),
         ),
     })
+}
+
+/// Lists a few columns, or counts many with this `noun`.
+fn named(columns: &[String], noun: &str) -> String {
+    if columns.len() > NAMED_MAX {
+        counted(columns.len(), noun)
+    } else {
+        listed(columns)
+    }
 }
 
 /// Opens a table; `None` if it does not exist.
@@ -138,33 +151,52 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
         positions.push(unmatched.remove(index).0);
     }
 
+    let name = |index: usize| String::from_utf8_lossy(&columns[index]).into_owned();
+    let mut first = None;
+    let mut differing = BTreeSet::new();
     let mut row = ByteRecord::new();
     let mut new_row = ByteRecord::new();
     // Rows are numbered as in a spreadsheet, where the header is row 1.
     for number in 2_u64.. {
-        let place = match (
+        let misfit = match (
             stored.read_byte_record(&mut row)?,
             again.read_byte_record(&mut new_row)?,
         ) {
             (false, false) => break,
             (true, false) => format!("has a row {number}, but the repetition ends before it"),
             (false, true) => format!("ends before row {number}, which the repetition has"),
+            (true, true) if row.len() > columns.len().max(new_row.len()) => {
+                format!("has more fields than columns in row {number}")
+            }
             (true, true) => {
-                let mut pairs = positions.iter().enumerate();
-                let Some((index, &position)) =
-                    pairs.find(|&(index, &position)| row.get(index) != new_row.get(position))
-                else {
-                    continue;
-                };
-                format!(
-                    "first differs in row {number}, column {}: it has {}, and the repetition has {}",
-                    String::from_utf8_lossy(&columns[index]),
-                    quoted(row.get(index)),
-                    quoted(new_row.get(position))
-                )
+                for (index, &position) in positions.iter().enumerate() {
+                    if row.get(index) == new_row.get(position) {
+                        continue;
+                    }
+                    differing.insert(index);
+                    first.get_or_insert_with(|| {
+                        format!(
+                            "first differs in row {number}, column {}: it has {}, and the repetition has {}",
+                            name(index),
+                            quoted(row.get(index)),
+                            quoted(new_row.get(position))
+                        )
+                    });
+                }
+                continue;
             }
         };
-        return Ok(Values::Differ(place));
+        return Ok(Values::Differ(first.unwrap_or(misfit)));
+    }
+
+    // A reader needs to know whether one metric has changed, or the whole run.
+    if let Some(first) = first {
+        let equal = columns.len() - differing.len();
+        let differing = named(&differing.into_iter().map(name).collect_vec(), "column");
+        return Ok(Values::Differ(match equal {
+            0 => first,
+            _ => format!("{first} (the differences are only in {differing})"),
+        }));
     }
 
     let added = unmatched

@@ -347,7 +347,8 @@ impl<'a> RunTables<'a> {
             self.current_cell = record.cell;
         }
         for (metric, value) in record.values() {
-            self.current_metrics.entry(metric).or_default().add(value);
+            let values = self.current_metrics.entry(metric).or_default();
+            values.add(value, record.possible(metric));
         }
 
         self.add_to_summary(&record)?;

@@ -3,7 +3,7 @@
 //! Each struct is one row of the CSV file that its `rename` names. The doc comments of these structs and their fields
 //! become `docs/reference/output.md`. Related fields repeat a comment to share one entry there.
 
-use isrlab_runner::estimates::{Difference, Moments, Quantiles};
+use isrlab_runner::estimates::{Difference, Moments, Possible, Quantiles};
 use isrlab_runner::{
     CheckKind, CheckTotal, Effect, FormulaRecord, Outcome, ProducerRecord, ProfileComparison,
     RunRecord, Statistic, Status,
@@ -243,9 +243,9 @@ pub(crate) struct SeedValues {
 }
 
 impl SeedValues {
-    /// Adds the value of one run.
-    pub(crate) fn add(&mut self, value: f64) {
-        self.moments.add(value);
+    /// Adds the value of one run, and the values that it could have had.
+    pub(crate) fn add(&mut self, value: f64, possible: Option<Possible>) {
+        self.moments.add_within(value, possible);
         self.quantiles.add(value);
     }
 }
@@ -363,16 +363,14 @@ pub(crate) struct EffectRow {
     interval_low: Option<Digits>,
     /// As in `differences.csv`.
     interval_high: Option<Digits>,
-    /// As in `differences.csv`.
+    /// `lower`, `higher`, `negligible`, `not clear`, `too few seeds`, or `no effect` if no seed differs.
     result: &'static str,
 }
 
 impl EffectRow {
     pub(crate) fn new(effect: &Effect) -> Self {
         let Difference {
-            pairs,
-            interval,
-            direction,
+            pairs, interval, ..
         } = effect.difference;
         let other = effect.other_step.as_ref();
         EffectRow {
@@ -391,7 +389,7 @@ impl EffectRow {
             effect: pairs.difference.mean().map(Digits),
             interval_low: interval.map(|interval| Digits(interval.low)),
             interval_high: interval.map(|interval| Digits(interval.high)),
-            result: direction.name(),
+            result: effect.result(),
         }
     }
 }

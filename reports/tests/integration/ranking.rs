@@ -62,7 +62,7 @@ fn keys_are_ranked_with_a_peak_in_the_middle_under_each_profile() {
         [
             "pre-4485 replica.lag.time.max.ms 5s 6s 304.5 higher",
             "pre-4485 replica.fetch.backoff.ms 1ms 2ms 94.5 higher",
-            "pre-4485 title a b 0 no clear difference",
+            "pre-4485 title a b 0 no effect",
         ]
     );
 
@@ -141,4 +141,42 @@ fn a_run_without_a_value_drops_out_with_its_partner() {
     let rows = effects(&report, "isr_shrink_first_ms", "main");
     let sizes: Vec<_> = rows.iter().map(|row| &row["effect"]).collect();
     assert_eq!(sizes, ["1000", "0", "0"]);
+}
+
+#[test]
+fn a_missing_interval_is_explained_and_not_promised() {
+    let plan = plan("", &["pre-4485"], 8, "records_appended");
+    let text = appended(&plan, |_, backoff, seed| backoff * (9 + seed / 8))
+        .document
+        .text();
+    assert_has(&text, &["too few of its seeds vary; raise --seeds"]);
+    assert!(!text.contains("95 % interval"), "{text}");
+}
+
+#[test]
+fn no_interval_is_longer_than_the_run() {
+    let plan = plan("", &["post-4485", "pre-4485"], 8, "under_replicated_ms");
+    let report = scripted(&plan, |spec, seed, _| {
+        let mut run = summary();
+        if spec.profile.name() == "pre-4485"
+            && spec.replication.replica_fetch_backoff.as_millis() == 2
+        {
+            let percent = [1, 2, 30, 50, 80, 97, 98, 99][seed as usize - 1];
+            run.history.health.under_replicated.sum_ns = run.duration_ns / 100 * percent;
+        }
+        run
+    });
+
+    for table in ["cells.csv", "differences.csv", "effects.csv"] {
+        let mut rows = report.rows(table);
+        rows.retain(|row| row["metric"] == "under_replicated_ms");
+        let ends = rows
+            .iter()
+            .filter_map(|row| row["interval_high"].parse().ok());
+        let highest = ends.fold(0.0, f64::max);
+        assert!(
+            highest > 25_000.0 && highest <= 30_000.0,
+            "{table}: {highest}"
+        );
+    }
 }

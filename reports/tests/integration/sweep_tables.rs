@@ -172,7 +172,7 @@ fn a_mean_that_rests_on_few_seeds_names_them_and_has_no_interval() {
     });
     let parts = [
         "10 (above 0 in 1 of 8 seeds)",
-        "(900 in 1 of 8 seeds)",
+        "(1 of 8 seeds had 900)",
         "(higher in 8 of 8 seeds)",
     ];
     assert_has(&report.document.text(), &parts);
@@ -196,7 +196,8 @@ fn only_differences_that_matter_are_printed_and_the_largest_comes_first() {
         summary
     });
     let rows = "ISR joins post-4485 1 +5 (higher in 8 of 8 seeds) \
-                ISR removals post-4485 1 +2 (higher in 8 of 8 seeds) 2 differences are too small to matter.";
+                ISR removals post-4485 1 +2 (higher in 8 of 8 seeds) \
+                A change that is equal in all seeds has no interval. 2 differences are too small to matter.";
     assert_has(&report.document.text(), &[rows]);
     assert!(report.read("differences.csv").contains(",negligible"));
 }

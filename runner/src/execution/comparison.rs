@@ -63,10 +63,10 @@ impl ProfileComparison {
     pub(crate) fn add(&mut self, baseline: &RunRecord, other: &RunRecord) {
         for (metric, value) in other.values() {
             if let Some(baseline_value) = baseline.statistic(metric) {
-                self.metrics
-                    .entry(metric)
-                    .or_default()
-                    .add(baseline_value, value);
+                self.metrics.entry(metric).or_default().add_within([
+                    (baseline_value, baseline.possible(metric)),
+                    (value, other.possible(metric)),
+                ]);
             }
         }
     }

@@ -12,7 +12,7 @@ use itertools::Itertools;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::execution::estimates::{Contrast, Difference, Moments, Pairs};
+use crate::execution::estimates::{Contrast, Difference, Direction, Moments, Pairs, Possible};
 use crate::execution::parts::PartReader;
 use crate::{Parts, Plan, RunError, Statistic};
 
@@ -65,6 +65,18 @@ pub struct KeyStep {
     pub texts: [String; 2],
 }
 
+impl Effect {
+    /// Returns its result in the words of all outputs.
+    pub fn result(&self) -> &'static str {
+        match self.difference.direction {
+            _ if !self.difference.pairs.differ() => "no effect",
+            Direction::Unclear => "not clear",
+            Direction::TooFewPairs => "too few seeds",
+            direction => direction.name(),
+        }
+    }
+}
+
 impl Serialize for Effect {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let pairs = &self.difference.pairs;
@@ -84,7 +96,7 @@ impl Serialize for Effect {
             "to_mean": pairs.to.mean(),
             "effect": pairs.difference.mean(),
             "interval_95": self.difference.interval,
-            "result": self.difference.direction.name(),
+            "result": self.result(),
         });
         fields.serialize(serializer)
     }
@@ -92,19 +104,26 @@ impl Serialize for Effect {
 
 /// Estimates the effects on `metrics` under one profile, by metric and kind, and then the largest first.
 ///
-/// `mean` returns a metric's mean in a cell, by the cell's number.
+/// `values` returns a metric's values in a cell, by the cell's number.
 pub(crate) fn estimate(
     parts: &Parts<'_>,
     plan: &Plan,
     profile: usize,
     metrics: &[Statistic],
-    mean: impl Fn(usize, Statistic) -> Option<f64>,
+    values: impl Fn(usize, Statistic) -> Option<Moments>,
 ) -> Result<Vec<Effect>, RunError> {
     let cells = (profile..plan.cells()).step_by(plan.profiles.len());
     let factors = Factor::all(plan, profile);
     let choose = |&metric: &Statistic| {
-        let means = cells.clone().map(|cell| mean(cell, metric));
-        comparisons(&factors, &means.collect_vec())
+        let by_point = cells.clone().map(|cell| values(cell, metric));
+        let means = by_point.clone().map(|values| values?.mean());
+        let mut chosen = comparisons(&factors, &means.collect_vec());
+        for values in by_point.flatten().filter(|values| values.count() > 0) {
+            for comparison in &mut chosen {
+                comparison.allow(values.possible());
+            }
+        }
+        chosen
     };
     let mut by_metric = metrics.iter().map(choose).collect_vec();
 
@@ -283,6 +302,17 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
+    /// Adds the values that the runs of a point can have.
+    fn allow(&mut self, (min, max): Possible) {
+        // The pairs of an interaction are differences themselves.
+        let possible = match self.other_step {
+            None => (min, max),
+            Some(_) => (min - max, max - min),
+        };
+        self.pairs.from.allow(possible);
+        self.pairs.to.allow(possible);
+    }
+
     /// Adds the pair of one seed. `values` has that seed's value at each point.
     fn add_seed(&mut self, values: &[f64]) {
         let step = self.step;

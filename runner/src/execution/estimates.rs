@@ -24,9 +24,12 @@ pub struct ConfidenceInterval {
     pub high: f64,
 }
 
+/// The lowest and the highest value that a quantity can have. Either may be infinite.
+pub type Possible = (f64, f64);
+
 impl ConfidenceInterval {
     /// Cuts off the values that the estimate cannot have.
-    fn within(self, min: f64, max: f64) -> Self {
+    fn within(self, (min, max): Possible) -> Self {
         ConfidenceInterval {
             low: self.low.max(min),
             high: self.high.min(max),

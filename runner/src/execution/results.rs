@@ -247,7 +247,8 @@ impl CellResult {
             self.runs_failed += 1;
         }
         for (metric, value) in record.values() {
-            self.metrics.entry(metric).or_default().add(value);
+            let values = self.metrics.entry(metric).or_default();
+            values.add_within(value, record.possible(metric));
             if keeps_quantiles {
                 self.quantiles.entry(metric).or_default().add(value);
             }
@@ -654,8 +655,8 @@ impl PlanResults {
         let metrics = metrics.unique().collect_vec();
 
         for profile in 0..self.plan.profiles.len() {
-            let mean = |cell, metric| self.cell(cell)?.metric(metric).mean();
-            let effects = effects::estimate(parts, &self.plan, profile, &metrics, mean)?;
+            let values = |cell, metric| Some(self.cell(cell)?.metric(metric));
+            let effects = effects::estimate(parts, &self.plan, profile, &metrics, values)?;
             self.effects.extend(effects);
         }
         Ok(())

@@ -14,6 +14,7 @@ use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{NoObserver, Observer, Tee};
 use isrlab_sim::spec::ClusterSpec;
+use isrlab_sim::summary::metric::{Component, MetricUnit};
 use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary, Subset};
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use itertools::Itertools;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::throttle_lists::WithLists;
 use super::{evaluate, not_simulated, settling, unused, unvalidated};
 use crate::execution::digest::{RunDigest, lacks_test};
+use crate::execution::estimates::Possible;
 use crate::{Cell, Check, CheckId, Fact, Outcome, RunError, Source, Statistic};
 use isrlab_verdicts::harm::PRICED;
 
@@ -72,6 +74,8 @@ impl FinishedRun {
             cell: cell.number,
             seed,
             duration_ns: summary.at(ReadAt::EndOfLoad).duration_ns,
+            settled_ns: summary.duration_ns,
+            partitions: cell.spec.partitions().count() as u64,
             cost: summary.events * event_cost(&cell.spec),
             metrics: METRICS
                 .iter()
@@ -194,6 +198,12 @@ pub struct RunRecord {
     pub seed: u64,
     /// The virtual length of the run, without settling.
     pub duration_ns: u64,
+    /// The same with settling.
+    #[serde(default)]
+    pub(crate) settled_ns: u64,
+    /// The number of partitions in all topics.
+    #[serde(default)]
+    pub(crate) partitions: u64,
     /// What a repetition takes from the [`Budget`](crate::Budget).
     pub cost: u64,
     /// The value of each metric, in the order of [`METRICS`].
@@ -249,6 +259,32 @@ impl RunRecord {
             Statistic::Metric(id) => self.value(id),
             Statistic::Share(share) => Some(f64::from(self.value(share.metric)? > 0.0)),
         }
+    }
+
+    /// Returns the values that a statistic can have in this run; `None` if nothing limits it.
+    pub fn possible(&self, statistic: Statistic) -> Option<Possible> {
+        let Some(metric) = statistic.metric() else {
+            return Some((0.0, 1.0));
+        };
+        // A wrong clock can be off by more than the length of the run.
+        let is_time = matches!(metric.unit, MetricUnit::Milliseconds | MetricUnit::Moment);
+        if !is_time || metric.needs == Component::Timestamps {
+            return None;
+        }
+
+        let length_ns = match metric.read_at {
+            ReadAt::EndOfLoad => self.duration_ns,
+            ReadAt::Settled => self.settled_ns,
+        };
+        let summands = match metric.id {
+            MetricId::UnderReplicatedMs
+            | MetricId::UnderMinIsrMs
+            | MetricId::AtMinIsrMs
+            | MetricId::UnavailableMs => self.partitions,
+            _ => 1,
+        };
+        let longest = MetricValue::Nanos(length_ns.saturating_mul(summands));
+        Some((0.0, longest.as_f64()))
     }
 
     /// Returns the results that an experiment needs.

@@ -579,6 +579,8 @@ fn a_folder_has_depths_and_only_the_counterexamples_of_named_probes() {
 
     lab.run_line(&format!("{check} --property {probe}")).code(1);
     assert!(has_files_of(probe));
+    lab.run_line(&format!("{check} --show ends")).code(1);
+    assert!(has_files_of(probe));
 }
 
 #[test]

@@ -90,7 +90,9 @@ fn a_difference_is_located_and_fails() {
         .out_has("summary.csv was changed after isrlab wrote it, and first differs in row 2, column seed: it has \"7\", and the repetition has \"1\"")
         .out_has("latency.csv is missing from the folder; the repetition has the checksum")
         .out_has("The version differs: isrlab 0.0.1 wrote the folder")
-        .out_has("Failed: the tables differ.")
+        .out_has("(the differences are only in seed")
+        .out_has("To get the same tables, use isrlab 0.0.1.")
+        .out_has("Failed: the tables differ. Another version of isrlab wrote the folder.")
         .out_lacks("Report:");
     assert!(lab.read("junit.xml").contains("<failure"));
     assert_eq!(lab.names("."), ["junit.xml", "results"]);
@@ -105,10 +107,28 @@ fn other_line_ends_and_new_columns_leave_the_values_equal() {
     );
     lab.write("results/summary.csv", "seed,scenario\r\n1,small\r\n");
 
+    lab.run_line("isrlab replay results")
+        .code(1)
+        .out_has("summary.csv has lost");
+
+    // An earlier version has listed another checksum for its shorter table.
+    let mut manifest: serde_json::Value =
+        serde_json::from_str(&lab.read("results/manifest.json")).unwrap();
+    manifest["checksums"]["summary.csv"] = 1.into();
+    lab.write("results/manifest.json", manifest.to_string());
     let got = lab.run_line("isrlab replay results --format json").code(0);
     assert_eq!(got.json()["repetition"]["identical"], false);
     got.out_has("checks.csv has other line ends")
         .out_has("new columns");
+
+    let producers = lab.read("results/producers.csv");
+    lab.write(
+        "results/producers.csv",
+        producers.trim_end().to_owned() + ",7",
+    );
+    lab.run_line("isrlab replay results")
+        .code(1)
+        .out_has("has more fields than columns in row 2");
 }
 
 #[test]

@@ -54,16 +54,29 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
     let mut unclear = with(|direction| direction >= Direction::Unclear);
     unclear.retain(|row| row.difference.pairs.differ());
 
+    let brief = largest_of_each(&clear);
+    let shown = brief.iter().map(|row| row.difference).collect_vec();
     let heading = if plan.seeds.count < CLEAR_PAIRS_MIN {
         format!("A clear difference from {baseline} needs {CLEAR_PAIRS_MIN} seeds; raise --seeds.")
     } else if clear.is_empty() {
-        format!("The main metrics show no clear difference from {baseline}.")
+        let metrics = if plan.plots.is_empty() {
+            "main metrics"
+        } else {
+            "metrics of --plot"
+        };
+        format!("The {metrics} show no clear difference from {baseline}.")
     } else {
+        let has_intervals = shown.iter().any(|shown| shown.interval.is_some());
+        let intervals = if has_intervals {
+            ", with 95 % intervals"
+        } else {
+            ""
+        };
         format!(
-            "Clear differences from {baseline}, the largest first (means paired by seed, with 95 % intervals):"
+            "Clear differences from {baseline}, the largest first (means paired by seed{intervals}):"
         )
     };
-    let brief = table(grid, largest_of_each(&clear), BRIEF_ROWS_MAX);
+    let brief = table(grid, brief, BRIEF_ROWS_MAX);
 
     let mut details = table(grid, clear, ROWS_MAX);
     if !unclear.is_empty() {
@@ -77,6 +90,7 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
     let mut blocks = vec![Block::Note(heading)];
     blocks.extend(brief.into_iter().map(Block::brief));
     blocks.push(Block::verbose(details));
+    blocks.extend(wording::missing_intervals(&shown).map(Block::note));
     if !negligible.is_empty() {
         let some = plural(negligible.len(), "difference is", "differences are");
         blocks.push(Block::Note(format!(
@@ -139,7 +153,12 @@ fn metrics(grid: &Grid<'_>) -> Vec<Statistic> {
 
     let mut metrics = grid.metrics();
     metrics.retain(|metric| plan.plots.contains(metric) || differs(*metric));
-    if plan.plots.is_empty() && (grid.keys.is_empty() || metrics.is_empty()) {
+
+    // With varied keys, the metrics of the grids are enough, unless they would hide every clear difference.
+    let mut all = metrics.iter().cartesian_product(differences);
+    let has_clear =
+        all.any(|(&metric, comparison)| comparison.difference(metric).direction.matters());
+    if plan.plots.is_empty() && (grid.keys.is_empty() || !has_clear) {
         let main = MAIN_METRICS.iter().map(|row| Statistic::from(row.metric));
         metrics.extend(main.filter(|&metric| differs(metric)));
     }

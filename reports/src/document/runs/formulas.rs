@@ -1,6 +1,6 @@
 //! Compares the formulas for a lag over several seeds or combinations. `lag.rs` has the table of a single run.
 
-use isrlab_runner::estimates::{Contrast, INTERVAL_SEEDS_MIN};
+use isrlab_runner::estimates::Contrast;
 use isrlab_runner::{CellResult, FormulaResult, Statistic};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
@@ -31,7 +31,7 @@ pub(super) fn section(grid: &Grid<'_>) -> Section {
     let mut blocks = Vec::new();
     for id in grid.results.plan.formula_metrics() {
         if !rows.is_empty() {
-            blocks.push(heading(grid, id));
+            blocks.push(heading(grid, &rows, id));
             blocks.push(table(grid, &rows[..rows.len().min(ROWS_MAX)], id.into()));
         }
     }
@@ -45,11 +45,14 @@ pub(super) fn section(grid: &Grid<'_>) -> Section {
 }
 
 /// Names the metric of a table, and says how the seeds were combined.
-fn heading(grid: &Grid<'_>, id: MetricId) -> Block {
+fn heading(grid: &Grid<'_>, rows: &[Row<'_>], id: MetricId) -> Block {
     let plan = &grid.results.plan;
     let mut text = capitalized(&formulas::label(plan, id));
     text += &grid.over_seeds(id.into(), false);
-    if plan.seeds.count >= INTERVAL_SEEDS_MIN {
+    if rows
+        .iter()
+        .any(|(_, formula)| formulas::mean(formula, id.into()).interval.is_some())
+    {
         text += " with its 95 % interval";
     }
     Block::Note(text + ":")

@@ -208,6 +208,12 @@ fn statistics_note(grid: &Grid<'_>, metrics: &[Statistic]) -> Option<Block> {
         mean += ", with its 95 % interval";
     } else if seeds < INTERVAL_SEEDS_MIN {
         mean += &format!(" (an interval needs {INTERVAL_SEEDS_MIN})");
+    } else if means
+        .iter()
+        .cartesian_product(&grid.results.cells)
+        .any(|(&metric, cell)| !cell.metric(metric).is_constant())
+    {
+        mean += " (too few of them vary for an interval; raise --seeds)";
     }
     let text = match (&maxima[..], &means[..]) {
         _ if seeds == 1 => return None,

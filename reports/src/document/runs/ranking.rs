@@ -1,6 +1,6 @@
 //! The result of a sweep with three or more keys: a ranking of their [effects](Effect), and the combinations that fail.
 
-use isrlab_runner::estimates::{Direction, INTERVAL_SEEDS_MIN};
+use isrlab_runner::estimates::{Difference, INTERVAL_SEEDS_MIN};
 use isrlab_runner::{CellResult, Effect, EffectKind, Statistic};
 use itertools::{Itertools, chain};
 
@@ -25,6 +25,7 @@ pub(super) fn blocks(
     verbosity: Verbosity,
 ) -> Vec<Block> {
     let mut parts = Vec::new();
+    let mut shown = Vec::new();
     for &metric in metrics {
         let mut unaffected = Vec::new();
         for (index, profile) in grid.results.plan.profiles.iter().enumerate() {
@@ -34,6 +35,10 @@ pub(super) fn blocks(
                 .any(|effect| effect.difference.pairs.differ())
             {
                 parts.push(ranking(grid, &effects));
+                let main = effects
+                    .iter()
+                    .filter(|effect| effect.kind == EffectKind::Main);
+                shown.extend(main.map(|effect| effect.difference));
             } else {
                 unaffected.push(profile.name());
             }
@@ -49,7 +54,7 @@ pub(super) fn blocks(
     }
 
     if let Some(last) = parts.last_mut() {
-        last.push(Block::Note(method(grid)));
+        last.push(Block::Note(method(grid, &shown)));
     }
     let failures_max = match verbosity {
         Verbosity::Brief => BRIEF_FAILURES_MAX,
@@ -63,18 +68,23 @@ fn named(metric: Statistic) -> String {
     format!("\"{}\" ({})", wording::label(metric), metric.name())
 }
 
-/// Says what an effect is, and what limits these effects.
-fn method(grid: &Grid<'_>) -> String {
+/// Says what an effect is, and what limits the `shown` effects.
+fn method(grid: &Grid<'_>, shown: &[Difference]) -> String {
     let seeds = grid.results.plan.seeds.count;
     let mut text = "Each effect is a mean over the values of the other keys".to_owned();
-    text += &if seeds >= INTERVAL_SEEDS_MIN {
+    text += &if shown.iter().any(|effect| effect.interval.is_some()) {
         format!(" and {} seeds, with its 95 % interval.", count(seeds))
+    } else if seeds >= INTERVAL_SEEDS_MIN {
+        format!(" and {} seeds.", count(seeds))
     } else {
         format!(
             ". With {}, it may be chance: an interval needs --seeds {INTERVAL_SEEDS_MIN}.",
             counted(seeds, "seed")
         )
     };
+    if let Some(note) = wording::missing_intervals(shown) {
+        text += &format!(" {note}");
+    }
     if !grid.results.is_complete() {
         text += " Runs are missing, so the ranking can lack keys, and can still change.";
     }
@@ -111,12 +121,7 @@ fn ranking(grid: &Grid<'_>, effects: &[&Effect]) -> Vec<Block> {
             let mean = effect.difference.pairs.difference.mean();
             TableCell::number(mean, |_| wording::difference(metric, &effect.difference))
         })
-        .text("result", |effect| match effect.difference.direction {
-            _ if !effect.difference.pairs.differ() => "no effect",
-            Direction::Unclear => "not clear",
-            Direction::TooFewPairs => "too few seeds",
-            direction => direction.name(),
-        });
+        .text("result", |effect| effect.result());
     let mut blocks = vec![Block::Note(title + ", the largest first:"), table.build()];
 
     let reversals = of_kind(EffectKind::Reversal).filter(|effect| is_notable(effect));

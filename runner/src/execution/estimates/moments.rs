@@ -7,7 +7,7 @@
 //! The constants were fitted to synthetic samples and to simulated runs. `coverage.rs` measures
 //! how often the intervals cover.
 
-use super::{ConfidenceInterval, t_quantile, wilson_interval};
+use super::{ConfidenceInterval, Possible, t_quantile, wilson_interval};
 use crate::Statistic;
 
 /// The fewest values for an interval of a mean. An outcome of every third seed is missing from 4 % of such samples.
@@ -45,6 +45,8 @@ pub struct Moments {
     max: Extreme,
     positive: u64,
     negative: u64,
+    /// The union of all ranges that [`Self::allow`] got.
+    allowed: Option<Possible>,
 }
 
 /// The smallest or the largest observation.
@@ -82,6 +84,29 @@ impl Moments {
         let square = from_mean * (value - self.mean);
         self.cubes += step * (square * (count - 2.0) - 3.0 * self.squares);
         self.squares += square;
+    }
+
+    /// Adds an observation, and the values that it could have had, if they are known.
+    pub fn add_within(&mut self, value: f64, possible: Option<Possible>) {
+        self.add(value);
+        if let Some(possible) = possible {
+            self.allow(possible);
+        }
+    }
+
+    /// Widens the [possible](Self::possible) values to include a range.
+    pub(crate) fn allow(&mut self, (min, max): Possible) {
+        let (earlier_min, earlier_max) = self.allowed.unwrap_or((min, max));
+        self.allowed = Some((min.min(earlier_min), max.max(earlier_max)));
+    }
+
+    /// The values that an observation can have. Without a range that holds all observations, only their signs limit them.
+    pub fn possible(&self) -> Possible {
+        match self.allowed {
+            Some((min, max)) if min <= self.min.value && self.max.value <= max => (min, max),
+            _ if self.negative == 0 => (0.0, f64::INFINITY),
+            _ => (f64::NEG_INFINITY, f64::INFINITY),
+        }
     }
 
     /// The number of observations.
@@ -139,9 +164,7 @@ impl Moments {
             return wilson_interval(self.positive, self.count);
         }
 
-        let interval = self.mean_interval(1.0, 0.0)?;
-        let floor = if self.negative == 0 { 0.0 } else { f64::MIN };
-        Some(interval.within(floor, f64::MAX))
+        Some(self.mean_interval(1.0, 0.0)?.within(self.possible()))
     }
 
     /// Returns an interval of the mean, or `None` if the sample cannot bound it.

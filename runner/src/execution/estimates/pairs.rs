@@ -3,7 +3,7 @@
 use isrlab_sim::summary::metric::MetricUnit;
 use statrs::distribution::{Binomial, DiscreteCDF};
 
-use super::{ConfidenceInterval, Moments, NORMAL_QUANTILE_975};
+use super::{ConfidenceInterval, Moments, NORMAL_QUANTILE_975, Possible};
 use crate::Statistic;
 
 /// The fewest pairs that can show a clear difference.
@@ -90,9 +90,22 @@ impl Direction {
 impl Pairs {
     /// Adds a pair. Both values must be finite.
     pub fn add(&mut self, from: f64, to: f64) {
-        self.from.add(from);
-        self.to.add(to);
+        self.add_within([(from, None), (to, None)]);
+    }
+
+    /// Adds a pair of runs, and the values that each could have had, if they are known.
+    pub(crate) fn add_within(&mut self, values: [(f64, Option<Possible>); 2]) {
+        let [(from, from_possible), (to, to_possible)] = values;
+        self.from.add_within(from, from_possible);
+        self.to.add_within(to, to_possible);
         self.difference.add(to - from);
+    }
+
+    /// The values that a difference can have.
+    pub fn possible(&self) -> Possible {
+        let (from_min, from_max) = self.from.possible();
+        let (to_min, to_max) = self.to.possible();
+        (to_min - from_max, to_max - from_min)
     }
 
     /// Whether the values of any pair differ.
@@ -111,6 +124,8 @@ impl Pairs {
                 candidates,
             ),
         };
+
+        let interval = interval.map(|interval| interval.within(self.possible()));
 
         let is_clear = match interval {
             Some(interval) => interval.low > 0.0 || interval.high < 0.0,
@@ -161,7 +176,7 @@ impl Pairs {
             low: middle - margin,
             high: middle + margin,
         };
-        (differences.count() > 1).then(|| interval.within(-1.0, 1.0))
+        (differences.count() > 1).then(|| interval.within((-1.0, 1.0)))
     }
 
     /// Whether more pairs agree with the mean difference than chance explains.

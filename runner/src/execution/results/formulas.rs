@@ -61,7 +61,9 @@ pub(super) fn add(results: &mut Vec<FormulaResult>, run: &RunRecord, plan: &Plan
             let Some(value) = formula.value(id) else {
                 continue;
             };
-            result.metrics.entry(id.into()).or_default().add(value);
+            let possible = run.possible(id.into());
+            let values = result.metrics.entry(id.into()).or_default();
+            values.add_within(value, possible);
 
             let baseline = match &formula.baseline {
                 Some(name) if *name == formula.name => None,
@@ -74,7 +76,7 @@ pub(super) fn add(results: &mut Vec<FormulaResult>, run: &RunRecord, plan: &Plan
             };
             if let Some(baseline) = baseline {
                 let pairs = result.differences.entry(id.into()).or_default();
-                pairs.add(baseline, value);
+                pairs.add_within([(baseline, possible), (value, possible)]);
             }
         }
     }
