@@ -159,7 +159,7 @@ fn seeds_give_statistics() {
         .map(|row| row.split(',').nth(column).unwrap().parse().unwrap())
         .collect();
     assert_eq!(
-        values.iter().sum::<f64>() / 5.0,
+        values.iter().sum::<f64>() / 8.0,
         number("mean"),
         "{values:?}"
     );
