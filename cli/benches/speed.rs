@@ -56,9 +56,9 @@ const MORE_COMMANDS: [&str; 13] = [
     "check cluster --disk-losses 1 --every-order",
     "check cluster --search stale-fetch-offset-fixed",
     "check cluster --search kafka-4.4-fixed",
-    // The onset of flapping: in steps of 40 %, by a search, and in steps of 5 %. The last takes several minutes.
+    // The onset of flapping, in the same range: in steps of 40 %, by a search, and in steps of 5 %. The last takes several minutes.
     "sweep flapping-map",
-    "sweep flapping-map --find producer.p.arrivals.rate=50/s..3000/s --where isr_shrinks>0",
+    "sweep flapping-map --find producer.p.arrivals.rate=90/s..5600/s --where isr_shrinks>0",
     "sweep flapping-map --vary producer.p.arrivals.rate=90/s..5600/s/86/log \
      --vary link.follower.latency.median=1.75ms,2.5ms,3.5ms,5ms,7ms,10ms,14ms,20ms",
 ];

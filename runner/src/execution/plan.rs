@@ -625,7 +625,7 @@ impl Plan {
 
         let mut keys = BTreeSet::new();
         for key in self.axes.iter().map(Axis::key) {
-            if !keys.insert(without_wildcard(key)) {
+            if !keys.insert(without_wildcard(key.trim_start_matches("settings."))) {
                 return refuse(format!(
                     "{key} is varied twice; use --vary once for each key"
                 ));

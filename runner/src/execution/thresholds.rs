@@ -70,7 +70,7 @@ pub enum Answer {
     Always,
     /// The share of the seeds crosses one half more than once.
     Several,
-    /// The runs do not show whether the threshold is within the range.
+    /// The runs do not show whether the range has exactly one threshold.
     Unclear,
 }
 

@@ -215,7 +215,7 @@ facts! {
     // `isrlab sweep --find`.
     ThresholdKnown, Completion, "the search for a threshold has an answer";
     SeveralThresholds, Completion, "the runs show more than one threshold";
-    ThresholdUnclear, Completion, "the runs do not show whether the range has a threshold";
+    ThresholdUnclear, Completion, "the runs do not show whether the range has exactly one threshold";
     ConditionUndecided, Premise, "some runs could not decide the condition, and count as not meeting it";
     NoValuePasses, Premise, "new seeds did not all pass at any value that was tried";
     // `isrlab check`.

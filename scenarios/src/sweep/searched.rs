@@ -175,8 +175,12 @@ fn end(key: &str, text: &str) -> Result<Quantity, String> {
 
 /// Returns the unit of both ends, and their numbers in it. 0 needs no unit, and neither does a number of bytes.
 fn common_unit(low: Quantity, high: Quantity) -> Result<(Unit, i128, i128), String> {
-    use Quantity::{Bytes, Real, Whole};
+    use Quantity::{Bytes, Nanos, Real, Whole};
     let like = match (low, high) {
+        // Kafka's −1 means a default or no limit, so it does not lie below the other values.
+        (Whole(-1), Bytes(_) | Nanos(_)) if high.number() > Some(0.0) => {
+            return Err("begins at -1, which is a special value; begin at 0".to_owned());
+        }
         _ if low.number() == Some(0.0) => high,
         _ if high.number() == Some(0.0) || low.kind() == high.kind() => low,
         (Whole(_) | Real(_), Whole(_) | Real(_)) => low,
@@ -224,7 +228,7 @@ mod tests {
         for (given, wanted) in [
             ("k=5/s..5000/s", "5/s 5.01/s 4990/s 5000/s"),
             ("k=0/s..50/s", "0.001/s 0.00101/s 49.9/s 50/s"),
-            ("k=1ms..1s", "1ms 1010us 999ms 1s"),
+            ("k=1ms..1s", "1ms 1.01ms 999ms 1s"),
             ("k.ms=1..30s", "1ms 2ms 29900ms 30s"),
             ("k.ms=0..30s", "1ms 2ms 29900ms 30s"),
             ("k=0..1s", "0s 1us 999ms 1s"),
@@ -257,6 +261,8 @@ mod tests {
             ("k=1,2", "has no `..`"),
             ("k=5s..1s", "does not rise"),
             ("k=1s..5", "from a duration to a whole number"),
+            ("k.ms=-1..5000", "special value"),
+            ("k=-1..1MiB", "special value"),
             ("k=1..all", "\"all\", which is no number"),
             ("k=1s..", "\"\", which is no number"),
             ("k=1s..5sec", "unknown unit"),

@@ -116,6 +116,14 @@ fn no_threshold_and_several_give_no_number() {
 }
 
 #[test]
+fn a_varied_rate_keeps_its_unit() {
+    let options = format!("{SIZE} --where 'records_failed > 0' --vary producer.p.rate=10/s,20/s");
+    sweep(&Lab::new(), &format!("{options} --no-files"))
+        .code(0)
+        .out_has("20/s");
+}
+
+#[test]
 fn a_range_from_zero_begins_at_the_first_value_that_the_key_accepts() {
     let options = "--find replica.lag.time.max.ms=0..30s --where 'isr_shrinks > 0' --no-files";
     sweep(&Lab::new(), options)
@@ -139,6 +147,10 @@ fn bad_ranges_and_conditions_are_refused() {
         (
             "--find brokers=1..3 --vary brokers=1,2",
             "both --find and --vary",
+        ),
+        (
+            "--find settings.min.insync.replicas=1..3 --vary min.insync.replicas=1,2",
+            "is varied twice",
         ),
         ("--find brokers=1..3 --seeds 5", "cannot be used with"),
         (

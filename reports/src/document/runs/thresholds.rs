@@ -2,6 +2,7 @@
 
 use isrlab_runner::folder::Folder;
 use isrlab_runner::threshold::{Answer, Direction, PASSING_SEEDS, Threshold};
+use isrlab_scenarios::ColumnUnit;
 use itertools::{Itertools, chain};
 
 use super::{
@@ -136,7 +137,13 @@ fn table(thresholds: Thresholds<'_>, caption: &str, text: impl Fn(&Threshold) ->
         };
         table.text(title, |&cell| {
             let (_, value) = plan.point(cell)[index];
-            key.values[value].clone()
+            match axis.unit() {
+                // Only the title of such a quantity has its unit.
+                Some(ColumnUnit::PerSecond | ColumnUnit::Bytes) => {
+                    axis.values()[value].text().to_owned()
+                }
+                _ => key.values[value].clone(),
+            }
         });
     }
     for (index, profile) in plan.profiles.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! Chooses the values at which to run, until the threshold of a condition is known. It does no runs itself.
 //!
 //! A *value* is an index into the ascending values of the searched key. The first batch scans the range. Each later
-//! batch lies at the quantiles of the [`Posterior`], and repeats the values whose runs contradict it.
+//! batch lies at the quantiles of the [`Posterior`], and repeats the values whose runs contradict the answer.
 
 use std::collections::BTreeMap;
 
@@ -24,12 +24,14 @@ const INTERVAL_LENGTH: f64 = 0.08;
 /// It goes on to ± 2.5 % until its runs have this [cost](crate::RunRecord::cost), which is one or two CPU seconds.
 const CHEAP_INTERVAL_LENGTH: f64 = 0.05;
 const CHEAP_COST_MAX: u64 = 10_000_000;
+/// A search without a threshold refines its scan until its runs have this cost.
+const FINE_SCAN_COST_MAX: u64 = CHEAP_COST_MAX / 10;
 /// An interval also covers at most this share of the range, so a narrow range gives a more precise answer.
 const INTERVAL_SHARE: f64 = 0.1;
 /// The fewest runs at a value on which an answer rests alone. A fair coin gives five equal results on one side in 3 %.
 const DECISIVE_RUNS: u32 = 5;
-/// A value that contradicts the posterior is repeated until it has this many runs.
-const REPEATED_RUNS_MAX: u32 = 24;
+/// A value that contradicts the answer is repeated until it has this many runs. A share of 75 % is then nearly always clear.
+const REPEATED_RUNS_MAX: u32 = 48;
 /// A majority is clear if it is this many standard deviations from one half. Seven equal results are enough.
 const CLEAR_DEVIATIONS: f64 = 2.6;
 
@@ -84,11 +86,11 @@ impl<'a> Locator<'a> {
         let belief = self.posterior.belief();
         let answer = self.answer(&belief);
         let runs: u32 = self.tried.values().map(|tally| tally.runs).sum();
-        if runs >= RUNS_MAX {
-            return Step::Done(answer);
-        }
+        let is_settled = |value: &usize| self.tried[value].runs >= REPEATED_RUNS_MAX;
 
-        let mut batch = self.contradictions(&belief);
+        let mut batch = self.contradictions(&belief, answer, 0.0);
+        batch.retain(|value| !is_settled(value));
+        batch = batch.into_iter().flat_map(|value| [value; 2]).collect();
         if self.is_precise(&belief, answer) {
             batch.extend(self.confirmations(answer));
             batch.truncate(BATCH);
@@ -96,11 +98,16 @@ impl<'a> Locator<'a> {
             batch.truncate(BATCH / 2);
             batch.extend(self.at_quantiles(&belief, BATCH - batch.len()));
         }
-        if batch.is_empty() {
-            Step::Done(answer)
-        } else {
-            Step::Run(batch)
+        if !batch.is_empty() && runs < RUNS_MAX {
+            return Step::Run(batch);
         }
+
+        // The model has no second threshold, so the posterior cannot weigh a lasting contradiction far from the first.
+        let distant = self.contradictions(&belief, answer, self.scan_step());
+        if distant.iter().any(is_settled) {
+            return Step::Done(Answer::Unclear);
+        }
+        Step::Done(answer)
     }
 
     fn last(&self) -> usize {
@@ -125,6 +132,10 @@ impl<'a> Locator<'a> {
     fn scan_steps(&self) -> usize {
         let (fewest, most) = SCAN_STEPS;
         ((self.length() / SCAN_STEP).ceil() as usize).clamp(fewest, most)
+    }
+
+    fn scan_step(&self) -> f64 {
+        self.length() / self.scan_steps() as f64
     }
 
     /// Returns evenly spaced values, with both ends.
@@ -228,19 +239,25 @@ impl<'a> Locator<'a> {
             .collect()
     }
 
-    /// Returns two runs for each value outside the interval at which the other side's outcome is not yet a minority.
-    fn contradictions(&self, belief: &Belief) -> Vec<usize> {
+    /// Returns the values at which at least half of the runs contradict the `answer`.
+    /// It leaves out those within the curve's width and a `margin` of a threshold's interval.
+    fn contradictions(&self, belief: &Belief, answer: Answer, margin: f64) -> Vec<usize> {
         let is_rising = belief.direction == Direction::Rising;
-        let low = belief.quantile(TAIL) - belief.width;
-        let high = belief.quantile(1.0 - TAIL) + belief.width;
+        let low = belief.quantile(TAIL) - belief.width - margin;
+        let high = belief.quantile(1.0 - TAIL) + belief.width + margin;
 
         let mut values = Vec::new();
         for (&value, tally) in &self.tried {
             let position = self.positions[value];
-            let unexpected = tally.with((position < low) == is_rising);
-            let is_outside = position < low || position > high;
-            if is_outside && 2 * unexpected >= tally.runs && tally.runs < REPEATED_RUNS_MAX {
-                values.extend([value; 2]);
+            let should_meet = match answer {
+                Answer::Never => false,
+                Answer::Always => true,
+                _ if position < low => !is_rising,
+                _ if position > high => is_rising,
+                _ => continue,
+            };
+            if 2 * tally.with(!should_meet) >= tally.runs {
+                values.push(value);
             }
         }
         values
@@ -260,15 +277,17 @@ impl<'a> Locator<'a> {
         }
 
         // Without a threshold, a rare outcome may be the edge of a stretch that the scan has stepped over.
+        // Cheap runs look for such a stretch everywhere.
         if matches!(answer, Answer::Never | Answer::Always) {
-            let gap_max = self.length() / self.scan_steps() as f64 / 3.0;
+            let gap_max = self.scan_step() / 3.0;
+            let is_cheap = self.cost < FINE_SCAN_COST_MAX;
             let is_rare = |tally: &Tally| tally.with(answer == Answer::Never) > 0;
             let neighbours = self.tried.iter().zip(self.tried.iter().skip(1));
             for ((&left, left_tally), (&right, right_tally)) in neighbours {
                 let (from, to) = (self.positions[left], self.positions[right]);
                 let middle = self.nearest(from.midpoint(to));
                 let has_room = to - from > gap_max && left < middle && middle < right;
-                if has_room && (is_rare(left_tally) || is_rare(right_tally)) {
+                if has_room && (is_cheap || is_rare(left_tally) || is_rare(right_tally)) {
                     values.extend([middle; 2]);
                 }
             }
@@ -369,6 +388,35 @@ mod tests {
                 high: low + 1,
             };
             assert_eq!(answer, wanted);
+        }
+    }
+
+    #[test]
+    fn a_stretch_that_most_seeds_meet_is_not_denied() {
+        // The stretch spans a factor of 1.5. Only searches with cheap runs look between the values of the scan.
+        let answers = trials(20, |x| if (0.0..0.4).contains(&x) { 0.75 } else { 0.0 });
+        for (answer, _) in answers.step_by(2) {
+            assert_eq!(answer, Answer::Several);
+        }
+    }
+
+    #[test]
+    fn a_lasting_contradiction_gives_no_answer() {
+        let positions: Vec<_> = (0..=VALUES).map(position).collect();
+        for threshold in [2_000, usize::MAX] {
+            let mut locator = Locator::new(&positions);
+            locator.cost = CHEAP_COST_MAX;
+            // This majority is not clear enough for a second threshold.
+            locator.add(700, Tally { runs: 48, met: 29 });
+            let mut step = Step::Run(locator.scan());
+            while let Step::Run(batch) = step {
+                for value in batch {
+                    let met = u32::from(value >= threshold);
+                    locator.add(value, Tally { runs: 1, met });
+                }
+                step = locator.next_step();
+            }
+            assert!(matches!(step, Step::Done(Answer::Unclear)), "{threshold}");
         }
     }
 

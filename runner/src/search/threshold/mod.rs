@@ -266,8 +266,8 @@ fn observations(plan: &Plan, threshold: &Threshold, is_complete: bool) -> Vec<Ob
         ),
         Answer::Unclear => unanswered(
             Fact::ThresholdUnclear,
-            "about half of the seeds meet the condition at an end of the range",
-            "a wider range",
+            "about half of the seeds meet the condition at an end of the range, or in a stretch within it",
+            "a wider range, or a range around that stretch; the report shows the runs",
         ),
     }];
 
