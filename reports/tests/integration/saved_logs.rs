@@ -213,7 +213,8 @@ fn windows_and_collectors_change_nothing() {
 
 #[test]
 fn json_layouts_change_nothing() {
-    let layouts: [fn(i64, &str, &str) -> [Value; 2]; 4] = [
+    type Layout = fn(i64, &str, &str) -> [Value; 2];
+    let layouts: [Layout; 4] = [
         |second, level, message| {
             let cause = json!({"name": "a.CError", "message": "full", "frames": [{"line": 1}]});
             [
