@@ -124,7 +124,8 @@ fn save_scenarios(results: &mut PlanResults, folder: &mut Folder) -> Result<(), 
     let Some(ranking) = &mut results.ranking else {
         return Ok(());
     };
-    let shown = ranking.rows.iter().flat_map(|row| row.runs());
+    let rows = ranking.rows.iter();
+    let shown = rows.flat_map(|row| row.runs().iter().chain([&row.worst]));
     let mut runs: Vec<_> = shown.map(|shown| shown.run.clone()).collect();
     let violated = results
         .checks

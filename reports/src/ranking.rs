@@ -18,7 +18,7 @@ pub fn clause(plan: &Plan, cell: usize) -> String {
 
 /// Names the faults of a row, such as `a leader pauses, is isolated or loses power (and 2 more)`.
 pub(crate) fn label(plan: &Plan, row: &RankingRow) -> String {
-    // The worst fault comes first, because the row has its numbers.
+    // The worst fault comes first, because the row has its reason and its scenario.
     let clauses = row
         .cells
         .iter()
@@ -28,11 +28,12 @@ pub(crate) fn label(plan: &Plan, row: &RankingRow) -> String {
     let (subject, _) = &clauses[0];
     let is_pair = plan.case(row.worst.run.cell).pair.is_some();
     let same_subject = clauses.iter().filter(|(other, _)| other == subject);
-    let named = same_subject.take(if is_pair { 1 } else { NAMED_MAX });
+    let named = same_subject.take(if is_pair || row.is_rest { 1 } else { NAMED_MAX });
     let predicates = named.map(|(_, predicate)| predicate).collect_vec();
 
     let more = match clauses.len() - predicates.len() {
         0 => String::new(),
+        _ if row.is_rest => format!(" (the worst of {} other faults)", count(clauses.len())),
         more => format!(" (and {} more)", count(more)),
     };
     match &predicates[..] {
@@ -68,7 +69,7 @@ pub(crate) fn harm(run: &RankedRun) -> String {
 }
 
 /// Returns the partition that a run harmed most, if the cluster has several topics; otherwise it is empty.
-pub(crate) fn partition<'a>(plan: &Plan, Explained { run, reason }: &'a Explained) -> &'a str {
+pub(crate) fn partition<'a>(plan: &Plan, Explained { run, reason, .. }: &'a Explained) -> &'a str {
     match &run.violation {
         _ if plan.scenario.file().topics.len() < 2 => "",
         Some(violation) => &violation.partition,
@@ -79,6 +80,9 @@ pub(crate) fn partition<'a>(plan: &Plan, Explained { run, reason }: &'a Explaine
 /// Gives the [`partition`], and the bug, the setting or the reason behind the harm of a run; it may be empty.
 pub(crate) fn why(plan: &Plan, shown: &Explained) -> String {
     let text = match &shown.run.violation {
+        None if shown.run.damage.mainly_stalls_readers() => {
+            human::joined(&shown.reason.text, "; ", "readers wait longest")
+        }
         None => shown.reason.text.clone(),
         Some(violation) => {
             let cause = violation.cause.name();

@@ -52,11 +52,11 @@ fn chart(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
     let outages = rows
         .iter()
         .flat_map(|row| row.runs())
-        .map(|shown| shown.run.damage.outage_ms);
+        .map(|shown| shown.highest.damage.outage_ms);
     let longest_ms = outages.reduce(f64::max)?;
 
     let mut caption = vec![
-        "Each bar is the worst run of its faults. Lost and failed records rank before outages."
+        "Each bar has the highest values of its faults. Lost and failed records rank before outages."
             .to_owned(),
     ];
     if rows.len() < ranking.rows.len() {
@@ -101,23 +101,23 @@ fn bars_of(plan: &Plan, row: &RankingRow) -> FigureRow {
         );
     }
 
-    let series = row
-        .runs()
-        .iter()
-        .enumerate()
-        .flat_map(|(lane, Explained { run, .. })| {
-            let (name, colour) = violation_style(run).unwrap_or(("an outage", BLUE));
-            let span = (0.0, run.damage.outage_ms);
-            let label = Data::Label {
-                beside: span,
-                lane: lane as f64,
-                text: ranking::harm(run),
-            };
-            [
-                bars(name, colour, lane, FULL_BAR, vec![span]),
-                Series::new("", INK, label),
-            ]
-        });
+    let series =
+        row.runs()
+            .iter()
+            .enumerate()
+            .flat_map(|(lane, Explained { highest: run, .. })| {
+                let (name, colour) = violation_style(run).unwrap_or(("an outage", BLUE));
+                let span = (0.0, run.damage.outage_ms);
+                let label = Data::Label {
+                    beside: span,
+                    lane: lane as f64,
+                    text: ranking::harm(run),
+                };
+                [
+                    bars(name, colour, lane, FULL_BAR, vec![span]),
+                    Series::new("", INK, label),
+                ]
+            });
     FigureRow::new(&title, Scale::categories(lanes), series)
 }
 
@@ -202,8 +202,18 @@ fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
     let fractions = (0..=COLOUR_STEPS).map(|step| f64::from(step) / f64::from(COLOUR_STEPS));
     let mut caption = vec![
         "Each cell has the worst run over all targets and start times of the second fault. A white cell has no pair.".to_owned(),
-        "Peers are the other brokers, ctrl. is the controller, and apps are the clients.".to_owned(),
     ];
+    let short_words = seconds.iter().filter_map(|kind| match kind {
+        Kind::CutFromBrokers => Some("Peers are the other brokers."),
+        Kind::CutFromController => Some("Ctrl. is the controller."),
+        Kind::CutFromClients => Some("Apps are the clients."),
+        _ => None,
+    });
+    caption.extend(
+        short_words
+            .map(str::to_owned)
+            .reduce(|all, next| all + " " + &next),
+    );
     if ranking.runs.len() > MAPS_MAX {
         caption.push(format!(
             "{} more combinations are in worst.csv.",

@@ -12,6 +12,8 @@ use crate::{Check, CheckId, CheckKind, CheckTotal, Outcome, RunRecord};
 
 /// Two amounts of harm count as the same if the larger is at most this many times the smaller.
 const LIKE_FACTOR: f64 = 1.1;
+/// A stall is mainly the readers' trouble if it is at least this long, and this many times the outage.
+const OWN_STALL: (f64, f64) = (1_000.0, 2.0);
 
 /// The runs of `isrlab worst`.
 #[derive(Clone, Debug, Default)]
@@ -32,13 +34,15 @@ impl Ranking {
     }
 }
 
-/// Faults that do the same harm for the same reason.
+/// Faults that do the same harm for the same reason, or all the faults that no other row has.
 #[derive(Clone, Debug)]
 pub struct RankingRow {
     /// The worst run of these faults.
     pub worst: Explained,
-    /// The cells of these faults, which all have the combination of `worst`.
+    /// The cells of these faults.
     pub cells: Vec<usize>,
+    /// Whether these are the remaining faults, which can differ in their harm and reason.
+    pub is_rest: bool,
     /// Their worst run under each profile that has them. It is empty with varied keys.
     pub(crate) under_profiles: Vec<Explained>,
 }
@@ -58,6 +62,8 @@ impl RankingRow {
 pub struct Explained {
     /// Its results.
     pub run: RankedRun,
+    /// The same, with the highest damage and all marks of the runs that it stands for.
+    pub highest: RankedRun,
     /// Empty if the run has a violation, or no outage.
     pub reason: Reason,
 }
@@ -98,11 +104,18 @@ impl Damage {
         }
     }
 
-    /// Whether it has clearly more lost records, more failed ones, or a longer outage.
+    /// Whether it has clearly more lost records, more failed ones, or a longer outage, or a stall beyond any wait of `other`.
     pub fn exceeds(self, other: Damage) -> bool {
         self.lost > other.lost * LIKE_FACTOR
             || self.failed > other.failed * LIKE_FACTOR
             || self.outage_ms > other.outage_ms * LIKE_FACTOR
+            || self.stall_ms > other.stall_ms.max(other.outage_ms) * LIKE_FACTOR
+    }
+
+    /// Whether readers wait much longer than writers.
+    pub fn mainly_stalls_readers(self) -> bool {
+        let (least_ms, factor) = OWN_STALL;
+        self.stall_ms >= least_ms.max(factor * self.outage_ms)
     }
 
     /// Whether neither [exceeds](Self::exceeds) the other.
@@ -188,6 +201,20 @@ impl RankedRun {
         }
     }
 
+    /// Takes on the damage of `other` where that is higher, and its marks.
+    pub(crate) fn include(&mut self, other: &RankedRun) {
+        fn unite<T: Clone + PartialEq>(own: &mut Vec<T>, other: &[T]) {
+            let new = other.iter().filter(|item| !own.contains(item));
+            let new = new.cloned().collect_vec();
+            own.extend(new);
+        }
+
+        self.damage = self.damage.max(other.damage);
+        self.is_open |= other.is_open;
+        unite(&mut self.failed, &other.failed);
+        unite(&mut self.not_simulated, &other.not_simulated);
+    }
+
     /// Orders the worse run first.
     pub fn by_rank(&self, other: &RankedRun) -> Ordering {
         let order = other.damage.partial_cmp(&self.damage);
@@ -197,6 +224,12 @@ impl RankedRun {
     /// Whether its longest outage is clearly longer than that of `other`.
     pub(crate) fn exceeds_outage_of(&self, other: &RankedRun) -> bool {
         self.damage.outage_ms > other.damage.outage_ms * LIKE_FACTOR
+    }
+
+    /// Whether its readers wait clearly longer than those of `other`, or `other` does not mainly stall readers.
+    pub(crate) fn exceeds_own_stall_of(&self, other: &RankedRun) -> bool {
+        !other.damage.mainly_stalls_readers()
+            || self.damage.stall_ms > other.damage.stall_ms * LIKE_FACTOR
     }
 
     /// Returns the cause of its main violation.

@@ -91,6 +91,16 @@ impl Case {
         chain!([&self.first], self.pair.as_ref().map(|pair| &pair.second))
     }
 
+    /// Whether both have the same [name](Self::name).
+    fn is_named_like(&self, other: &Case) -> bool {
+        let traits = |case: &Case| {
+            let pair = case.pair.as_ref();
+            let second = pair.map(|pair| (pair.second.role, pair.second.kind, pair.timing));
+            (case.first(), second)
+        };
+        traits(self) == traits(other)
+    }
+
     /// Returns the role and the kind of the first fault.
     pub fn first(&self) -> (Role, Kind) {
         (self.first.role, self.first.kind)
@@ -225,6 +235,24 @@ impl Cases {
             cases.all = cases.list(profile, faults_max);
         }
         Ok(cases)
+    }
+
+    /// Returns the number of the case that `other`, the cases of another profile, has at `number`.
+    ///
+    /// It has the same targets too, unless this profile has other ones. For example, ZooKeeper has no voters.
+    pub(crate) fn counterpart(&self, other: &Cases, number: usize) -> Option<usize> {
+        let wanted = &other.all[number];
+        let is_same = |case: &Case| {
+            let mut steps = case.steps().zip(wanted.steps());
+            case.is_named_like(wanted)
+                && case.first == wanted.first
+                && steps.all(|(own, wanted)| own.target == wanted.target)
+        };
+        if self.all.get(number).is_some_and(is_same) {
+            return Some(number);
+        }
+        let same = self.all.iter().position(is_same);
+        same.or_else(|| self.all.iter().position(|case| case.is_named_like(wanted)))
     }
 
     fn list(&self, profile: &Profile, faults_max: u8) -> Vec<Case> {

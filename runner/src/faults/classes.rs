@@ -1,8 +1,9 @@
 //! Chooses the targets of `isrlab worst`: one of each class of equivalent ones.
 //!
 //! Racks are *alike* if they have the same clients, voters and links. Brokers are alike if they have equal machines and
-//! links, in racks that are alike. A *duty* is a role for one topic on one sort of broker or rack. A target is chosen
-//! only if it has a duty that no chosen one has. So equal brokers add no target, and no topic is missed.
+//! links, in racks that are alike. A *duty* is a role for one topic on one sort of broker or rack. Having the most
+//! records at stake of its sort, by some [`Measure`], counts as a duty too. A target is chosen only if it has a duty
+//! that no other chosen one has. So equal brokers add no target, and no topic is missed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,7 @@ use isrlab_sim::spec::{self, BrokerSpec, ClusterSpec};
 use isrlab_sim::summary::Subset;
 use itertools::{Itertools, chain};
 
+use super::stakes::{Measure, Stakes};
 use super::table::Role;
 use super::target::Target;
 
@@ -44,8 +46,12 @@ pub(super) struct Choice<'a> {
     pub aim: Aim<'a>,
 }
 
-/// A role for one subject. The numbers say which sorts of brokers or racks have it.
-type Duty = (Role, Subject, Vec<usize>);
+/// A reason to try a target. The numbers say which sorts of brokers or racks have it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Duty {
+    Role(Role, Subject, Vec<usize>),
+    MostAtStake(Measure, Vec<usize>),
+}
 
 /// The classes of one cluster.
 pub(super) struct Classes<'a> {
@@ -56,6 +62,7 @@ pub(super) struct Classes<'a> {
     named_topics: BTreeSet<usize>,
     /// The sorts of each broker, by its id.
     sorts: BTreeMap<i32, Sorts<'a>>,
+    stakes: Stakes<'a>,
 }
 
 /// Equal numbers mean that two brokers are alike in that respect.
@@ -148,6 +155,7 @@ impl<'a> Classes<'a> {
             aims: aims.collect(),
             named_topics: named_topics.collect(),
             sorts: sorts.collect(),
+            stakes: Stakes::of(spec, &written_topics(spec)),
         }
     }
 
@@ -163,7 +171,7 @@ impl<'a> Classes<'a> {
             for &aim in &self.aims {
                 let role_of_one = role.min(Role::Follower);
                 for &id in role.among(&aim.partition.replicas) {
-                    let duty = (role_of_one, aim.subject(), vec![self.sorts[&id].broker]);
+                    let duty = Duty::Role(role_of_one, aim.subject(), vec![self.sorts[&id].broker]);
                     let target = Target::Brokers(vec![id]);
                     if self.may_be_active(&Node::Broker(id)) {
                         controllers.add(Role::Controller, &target, aim, duty.clone());
@@ -177,7 +185,7 @@ impl<'a> Classes<'a> {
             let replicas = &aim.partition.replicas;
             if let ids @ [_, _, ..] = Role::Followers.among(replicas) {
                 let sorts = ids.iter().map(|id| self.sorts[id].broker).sorted();
-                let duty = (Role::Followers, aim.subject(), sorts.collect());
+                let duty = Duty::Role(Role::Followers, aim.subject(), sorts.collect());
                 let target = Target::Brokers(ids.iter().copied().sorted().collect());
                 followers.add(Role::Followers, &target, aim, duty);
             }
@@ -193,13 +201,13 @@ impl<'a> Classes<'a> {
                 } else {
                     Role::Follower
                 };
-                let duty = (role, aim.subject(), vec![self.sorts[id].rack, copies]);
+                let duty = Duty::Role(role, aim.subject(), vec![self.sorts[id].rack, copies]);
                 racks.add(Role::Rack, &Target::rack(name, self.spec), aim, duty);
             }
         }
 
         // A controller without a replica has none of those duties.
-        let mut controllers = controllers.cover();
+        let mut controllers = controllers.cover(self);
         if controllers.is_empty() {
             let aim = self.aims[0];
             controllers.extend(self.controller(&[], aim).map(|target| Choice {
@@ -209,12 +217,21 @@ impl<'a> Classes<'a> {
             }));
         }
         chain!(
-            brokers.cover(),
-            followers.cover(),
-            racks.cover(),
+            brokers.cover(self),
+            followers.cover(self),
+            racks.cover(self),
             controllers
         )
         .collect()
+    }
+
+    /// Returns the sort of a rack, or the sorts of other targets' brokers.
+    fn sorts_of(&self, target: &Target) -> Vec<usize> {
+        let sorts = target.ids().iter().map(|id| self.sorts[id]);
+        match target {
+            Target::Rack(..) => sorts.take(1).map(|sorts| sorts.rack).collect(),
+            _ => sorts.map(|sorts| sorts.broker).sorted().collect(),
+        }
     }
 
     /// Returns the partitions at which the pairs aim: one for each way in which a partition is written and replicated.
@@ -234,9 +251,14 @@ impl<'a> Classes<'a> {
             writers.map(|producer| (producer.topic, number(&mut settings, &producer.settings)));
         let writers = writers.sorted().dedup().into_group_map();
 
-        // Faults of a voter do more harm.
-        let most_voters_first = self.aims.iter().sorted_by_key(|aim| Reverse(voters(aim)));
-        let different = most_voters_first.unique_by(|aim| {
+        // Faults of a voter do more harm, and so do those of a broker that leads more records.
+        let led = self.sorts.keys().map(|&id| (id, self.stakes.led_by(id)));
+        let led: BTreeMap<_, _> = led.collect();
+        let most_harmful_first = self.aims.iter().sorted_by_cached_key(|aim| {
+            let rates = aim.partition.replicas.iter().map(|id| led[id]);
+            Reverse((voters(aim), rates.collect_vec()))
+        });
+        let different = most_harmful_first.unique_by(|aim| {
             let sorts = aim.partition.replicas.iter().map(|id| self.sorts[id]);
             (
                 (aim.is_named || self.named_topics.contains(&aim.topic)).then_some(aim.subject()),
@@ -353,17 +375,50 @@ impl<'a> Candidates<'a> {
         duties.insert(duty);
     }
 
-    /// Returns targets that together have every duty. Those with the most duties come first, so that few are needed.
-    fn cover(self) -> Vec<Choice<'a>> {
-        let mut covered = BTreeSet::new();
-        let mut chosen = Vec::new();
-        let candidates = self.0.into_values();
-        for (choice, duties) in candidates.sorted_by_key(|(_, duties)| Reverse(duties.len())) {
-            if !duties.is_subset(&covered) {
-                covered.extend(duties);
-                chosen.push(choice);
+    /// Adds the duties of the targets with the most at stake.
+    fn weigh(&mut self, classes: &Classes<'_>) {
+        let mut highest: BTreeMap<Duty, (u128, Vec<usize>)> = BTreeMap::new();
+        for (index, (choice, _)) in self.0.values().enumerate() {
+            let sorts = classes.sorts_of(&choice.target);
+            for (measure, stake) in classes.stakes.at(choice.target.ids()) {
+                let duty = Duty::MostAtStake(measure, sorts.clone());
+                let (most, holders) = highest.entry(duty).or_default();
+                if stake > *most {
+                    (*most, *holders) = (stake, vec![index]);
+                } else if stake == *most {
+                    holders.push(index);
+                }
             }
         }
+
+        for (duty, (_, holders)) in highest {
+            for index in holders {
+                self.0[index].1.insert(duty.clone());
+            }
+        }
+    }
+
+    /// Returns targets that together have every duty. Those with the fewest duties are left out first, so that few remain.
+    fn cover(mut self, classes: &Classes<'_>) -> Vec<Choice<'a>> {
+        self.weigh(classes);
+        let mut holders: BTreeMap<Duty, usize> = BTreeMap::new();
+        for duty in self.0.values().flat_map(|(_, duties)| duties) {
+            *holders.entry(duty.clone()).or_default() += 1;
+        }
+
+        let candidates = self.0.into_values();
+        let candidates = candidates.sorted_by_key(|(_, duties)| Reverse(duties.len()));
+        let mut chosen = Vec::new();
+        for (choice, duties) in candidates.rev() {
+            if duties.iter().any(|duty| holders[duty] == 1) {
+                chosen.push(choice);
+                continue;
+            }
+            for duty in duties {
+                holders.entry(duty).and_modify(|count| *count -= 1);
+            }
+        }
+        chosen.reverse();
         chosen
     }
 }

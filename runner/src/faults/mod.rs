@@ -3,11 +3,13 @@
 //! - `table` has the kinds of faults and the roles that they hit.
 //! - `target` turns a kind and a role into the `[[fault]]` table for one cluster.
 //! - `template` is the user's scenario without its faults.
+//! - `stakes` measures how many records depend on a target.
 //! - `classes` chooses one of each class of equivalent targets.
 //! - `cases` lists the single faults and the pairs of `isrlab worst`.
 
 mod cases;
 mod classes;
+mod stakes;
 pub(crate) mod table;
 pub(crate) mod target;
 pub(crate) mod template;

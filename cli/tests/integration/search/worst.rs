@@ -108,6 +108,102 @@ fn pairs_show_which_known_loss_each_version_has() {
         }
     }
     assert_eq!(seeds.into_values().collect::<BTreeSet<_>>(), [1, 3].into());
+
+    let runs_under = |profile: &str| {
+        let rows = lab.rows("w/worst.csv").into_iter();
+        let own = rows.filter(|row| row["profile"] == profile);
+        own.map(|row| ["fault", "targets", "seed"].map(|column| row[column].clone()))
+            .collect::<BTreeSet<_>>()
+    };
+    assert!(!runs_under("kafka-3.9").is_empty());
+    assert_eq!(runs_under("kafka-3.9"), runs_under("kafka-4.1"));
+}
+
+fn ranking_of(lab: &Lab, options: &str) -> Vec<serde_json::Value> {
+    let got = lab.run_line(&format!("{WORST} {options} --format json"));
+    let json: serde_json::Value = serde_json::from_str(&got.out).unwrap();
+    json["ranking"].as_array().unwrap().clone()
+}
+
+#[test]
+fn the_broker_and_the_rack_that_lead_most_records_are_tried() {
+    let lab = Lab::new();
+    let replicas = "replicas = [[1, 2, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]]";
+    let cluster = CLUSTER.replace("replication.factor = 3", replicas);
+    lab.write("c.toml", format!("racks = ['a', 'b', 'c']\n{cluster}"));
+    lab.run_line(&format!("{WORST} --set fuzz.kinds=pause"))
+        .code(0);
+    let rows = lab.rows("w/worst.csv");
+    assert_eq!(row_of(&rows, "leader-pause")["targets"], "broker 3");
+    assert_eq!(row_of(&rows, "rack-pause")["targets"], "rack c");
+}
+
+#[test]
+fn the_rows_are_in_order_and_hide_no_harm() {
+    let lab = lab_with("delivery.timeout.ms = 5000\nrequest.timeout.ms = 4000\n");
+    let rows = ranking_of(&lab, "");
+    assert!(rows.iter().any(|row| row["is_rest"] == true));
+    let value = |row: &serde_json::Value, metric: &str| row["runs"][0][metric].as_f64().unwrap();
+    assert!(
+        rows.iter()
+            .rev()
+            .map(|row| value(row, "records_failed"))
+            .is_sorted()
+    );
+
+    for run in lab.rows("w/worst.csv") {
+        let shows = |row: &serde_json::Value| {
+            let has = |metric| value(row, metric) + 1.0 > run[metric].parse::<f64>().unwrap();
+            row["faults"]
+                .as_array()
+                .unwrap()
+                .contains(&run["fault"].as_str().into())
+                && has("records_failed")
+                && has("unavailable_ms_max")
+        };
+        assert!(rows.iter().any(shows), "{run:?}");
+    }
+}
+
+#[test]
+fn the_top_row_is_the_one_to_watch() {
+    let lab = lab_with("acks = 1\n");
+    let options = "--set fuzz.kinds=pause,crash";
+    let rows = ranking_of(&lab, options);
+    assert_eq!(rows[0]["is_promised"], false);
+    let top = rows.iter().find(|row| row["is_promised"] == true).unwrap();
+    lab.run_line(&format!("{WORST} {options}"))
+        .out_has(top["runs"][0]["file"].as_str().unwrap());
+}
+
+#[test]
+fn a_fault_that_mainly_stalls_readers_gets_a_row() {
+    let lab =
+        lab_with("request.timeout.ms = 2000\n[[consumer]]\nname = 'reader'\ntopic = 'orders'\n");
+    let rows = ranking_of(
+        &lab,
+        "--set fuzz.length.max=40s --set min.insync.replicas=1",
+    );
+    let row = rows
+        .iter()
+        .find(|row| row["faults"][0] == "leader-cut-from-controller")
+        .unwrap();
+    assert_eq!(row["is_rest"], false);
+    assert!(
+        row["runs"][0]["why"]
+            .as_str()
+            .unwrap()
+            .ends_with("readers wait longest")
+    );
+}
+
+#[test]
+fn advice_says_that_it_is_about_one_fault() {
+    let lab = lab_with("[[expect]]\nthat = 'writes resume'\nholds = 'unavailable_ms_max < 15s'\n");
+    let slow = "--set broker.session.timeout.ms=45s --set min.insync.replicas=1";
+    lab.run_line(&format!("{WORST} --set fuzz.kinds=crash {slow}"))
+        .code(1)
+        .out_has("Only this fault was repeated");
 }
 
 #[test]

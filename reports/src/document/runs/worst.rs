@@ -6,8 +6,8 @@ use std::path::Path;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::worst::{Cases, Kind, SLOW_DISK_EXTRA};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Damage, Excuse, Plan, PlanResults, RankedRun, Ranking,
-    RankingRow, quoted,
+    CheckId, CheckKind, CheckTotal, Excuse, Plan, PlanResults, RankedRun, Ranking, RankingRow,
+    quoted,
 };
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::Component;
@@ -48,7 +48,7 @@ pub fn worst(results: &PlanResults, figures: &[Figure], folder: Option<&Folder>)
         .partition(|row| plan.axes.is_empty() && row.worst.run.is_unpromised());
     let lines = |rows: &[&'_ RankingRow], is_unpromised| {
         let shown = rows.iter().map(|row| Line::of(plan, row));
-        chain!(shown, others(plan, ranking, is_unpromised)).collect_vec()
+        chain!(shown, harmless_pairs(plan, ranking, is_unpromised)).collect_vec()
     };
     let main = table(results, &cases, lines(&promised, false));
     let sections = vec![
@@ -116,7 +116,7 @@ fn scope(plan: &Plan, ranking: &Ranking, cases: &Cases) -> String {
 #[derive(Default)]
 struct Line {
     label: TableCell,
-    /// The run under each profile that has one. The line of the other faults has their highest values.
+    /// The highest values under each profile that has its faults.
     runs: Vec<RankedRun>,
     why: String,
 }
@@ -126,7 +126,7 @@ impl Line {
         let runs = row
             .runs()
             .iter()
-            .map(|shown| shown.run.clone())
+            .map(|shown| shown.highest.clone())
             .collect_vec();
         let reasons = row.runs().iter().map(|shown| {
             (
@@ -167,49 +167,18 @@ fn marked<'a>(
     }
 }
 
-/// Returns lines for the faults that no row has: those with an unpromised loss, or else all the others.
-fn others(plan: &Plan, ranking: &Ranking, is_unpromised: bool) -> Vec<Line> {
-    if !plan.axes.is_empty() {
-        return Vec::new();
-    }
-
-    let is_own = |run: &RankedRun| run.is_unpromised() == is_unpromised;
-    let rows = ranking.rows.iter().filter(|row| is_own(&row.worst.run));
-    let cells = rows.flat_map(|row| &row.cells);
-    let shown: BTreeSet<_> = cells.map(|&cell| plan.case(cell).name()).collect();
+/// Counts the pairs that no row has, because they add no harm: those with an unpromised loss, or else all the others.
+fn harmless_pairs(plan: &Plan, ranking: &Ranking, is_unpromised: bool) -> Option<Line> {
     let runs = ranking.runs.values().flatten();
-    let hidden = runs.filter(|run| is_own(run) && !shown.contains(&plan.case(run.cell).name()));
-    let harmful = hidden.clone().filter(|run| run.adds_harm);
-    let harmful_cells: BTreeSet<_> = harmful.clone().map(|run| run.cell).collect();
-    let harmless = hidden
-        .filter(|run| !harmful_cells.contains(&run.cell))
-        .collect_vec();
-    let (wide, narrow): (Vec<_>, Vec<_>) = harmful.partition(|run| plan.case(run.cell).is_wide());
-
-    let mut lines = Vec::new();
-    for (runs, suffix) in [(wide, " of several brokers"), (narrow, "")] {
-        let by_profile = grouped(runs.iter().map(|&run| (plan.combination_of(run.cell), run)));
-        let highest = by_profile.into_iter().map(|(_, own)| RankedRun {
-            damage: own
-                .iter()
-                .map(|run| run.damage)
-                .fold(Damage::default(), Damage::max),
-            is_open: own.iter().any(|run| run.is_open),
-            ..own[0].clone()
-        });
-        let label = counted(most_cases(plan, runs.iter().copied()), "other fault") + suffix;
-        lines.extend((!runs.is_empty()).then(|| Line {
-            label: marked(label, runs.iter().copied()),
-            runs: highest.collect(),
-            ..Line::default()
-        }));
-    }
-    lines.extend((!harmless.is_empty()).then(|| Line {
-        label: counted(most_cases(plan, harmless.into_iter()), "pair").into(),
+    let harmful = runs.clone().filter(|run| run.adds_harm);
+    let harmful: BTreeSet<_> = harmful.map(|run| run.cell).collect();
+    let own = runs.filter(|run| run.is_unpromised() == is_unpromised);
+    let pairs = most_cases(plan, own.filter(|run| !harmful.contains(&run.cell)));
+    (plan.axes.is_empty() && pairs > 0).then(|| Line {
+        label: counted(pairs, "pair").into(),
         why: "no worse than one fault".to_owned(),
         ..Line::default()
-    }));
-    lines
+    })
 }
 
 /// Counts the cases of some runs. The combinations can have different clusters, so this gives the most of any.
@@ -291,21 +260,27 @@ fn values(results: &PlanResults, cell: usize) -> TableCell {
 
 /// Names the scenario of the worst run in the terminal, and lists all saved ones on the page.
 fn saved_files(plan: &Plan, ranking: &Ranking, folder: Option<&Folder>) -> Vec<Block> {
-    let shown = ranking.rows.iter().map(|row| &row.worst.run).cloned();
-    let shown = shown.sorted_by(RankedRun::by_rank).collect_vec();
-    let file_of = |run: &RankedRun| ranking.files.get(&(run.cell, run.seed));
-    let worst = shown
-        .iter()
-        .find(|run| run.is_avoidable())
-        .and_then(file_of);
+    let shown = ranking.rows.iter().map(|row| &row.worst.run);
+    // That is the top row. With varied keys, it is the last one.
+    let worst = shown.min_by(|one, other| {
+        let is_apart = |run: &RankedRun| plan.axes.is_empty() && run.is_unpromised();
+        is_apart(one).cmp(&is_apart(other)).then(one.by_rank(other))
+    });
+    let worst = worst.and_then(|run| ranking.files.get(&(run.cell, run.seed)));
     let Some((folder, worst)) = folder.zip(worst) else {
         return Vec::new();
     };
 
+    let runs = ranking.runs.values().flatten();
+    let saved = runs.filter_map(|run| Some((run, ranking.files.get(&(run.cell, run.seed))?)));
     let list = html! {
         ul {
-            @for (&(cell, _), name) in &ranking.files {
-                li { a href=(name) { (name) } ": " (human::joined(&ranking::combination(plan, cell), ", ", &ranking::clause(plan, cell))) }
+            @for (run, name) in saved.sorted_by(|(one, _), (other, _)| one.by_rank(other)) {
+                li {
+                    a href=(name) { (name) } ": "
+                    (human::joined(&ranking::combination(plan, run.cell), ", ", &ranking::clause(plan, run.cell)))
+                    " (" (plan.case(run.cell).targets().join("; ")) ")"
+                }
             }
         }
     };
@@ -410,6 +385,14 @@ fn entry(
 
     let mut entry = problems::entry(results, problem, problems::no_runs);
     entry.lines.retain(|(label, _)| *label != Label::Repeat);
+    let remedies = entry
+        .lines
+        .iter_mut()
+        .filter(|(label, _)| *label == Label::Try);
+    for (_, text) in remedies.filter(|_| total.outcome.is_failure()) {
+        *text +=
+            ". Only this fault was repeated; run the command with that change to test the others.";
+    }
     if let Some((cell, seed)) = total
         .cell
         .zip(total.seed)
@@ -500,7 +483,7 @@ fn advice_on_kinds(plan: &Plan, ranking: &Ranking, total: &CheckTotal) -> Option
 /// Returns a row of the table for `--format json`.
 fn row_json(plan: &Plan, ranking: &Ranking, row: &RankingRow) -> Value {
     let runs = row.runs().iter().map(|shown| {
-        let run = &shown.run;
+        let run = &shown.highest;
         json!({
             "fault": plan.case(run.cell).name(),
             "profile": plan.profile(run.cell).name(),
@@ -519,6 +502,7 @@ fn row_json(plan: &Plan, ranking: &Ranking, row: &RankingRow) -> Value {
     json!({
         "description": ranking::label(plan, row),
         "faults": row.cells.iter().map(|&cell| plan.case(cell).name()).unique().collect_vec(),
+        "is_rest": row.is_rest,
         "is_promised": !row.worst.run.is_unpromised(),
         "runs": runs.collect_vec(),
     })

@@ -76,6 +76,26 @@ impl Plan {
         (case + 1) * self.cells() + combination
     }
 
+    /// Returns the cells that have the case of `cell` under each profile. With varied keys, that is only `cell`.
+    pub(crate) fn under_each_profile(&self, cell: usize) -> Vec<usize> {
+        if !self.axes.is_empty() {
+            return vec![cell];
+        }
+        let counterpart = |combination| {
+            let (own, other) = (self.cases(cell).ok()?, self.cases(combination).ok()?);
+            let number = other.counterpart(&own, self.case_number(cell)?)?;
+            Some(self.cell_of_case(combination, number))
+        };
+        self.distinct_combinations()
+            .filter_map(counterpart)
+            .collect()
+    }
+
+    /// Returns the cells without a case that have runs of their own.
+    pub(crate) fn distinct_combinations(&self) -> impl Iterator<Item = usize> {
+        (0..self.cells()).filter(|&cell| self.source(cell) == cell)
+    }
+
     /// Returns the number of the cell's case; `None` if the cell has the scenario's own faults.
     pub fn case_number(&self, cell: usize) -> Option<usize> {
         (cell / self.cells()).checked_sub(1)

@@ -41,7 +41,7 @@ pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
 pub fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
     let mut singles = Vec::new();
     let mut pairs = Vec::new();
-    for combination in combinations(plan) {
+    for combination in plan.distinct_combinations() {
         for (number, case) in plan.cases(combination)?.all.iter().enumerate() {
             let cell = plan.cell_of_case(combination, number);
             if case.pair.is_some() {
@@ -63,7 +63,14 @@ pub fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
 
     pairs.retain(|&cell| alone.is_worth_trying(plan, cell));
     let mut harmful = Vec::new();
-    let runs = pairs.into_iter().map(|cell| (cell, seeds[0]));
+    // Profiles stand side by side, so a pair gets the same seeds under all of them.
+    let under_each_profile = |cells: Vec<usize>| {
+        let all = cells
+            .into_iter()
+            .flat_map(|cell| plan.under_each_profile(cell));
+        all.sorted().dedup()
+    };
+    let runs = under_each_profile(pairs).map(|cell| (cell, seeds[0]));
     let read = |record| {
         let run = RankedRun::of(&record);
         harmful.extend(alone.is_exceeded_by(plan, &run).then_some(run));
@@ -75,15 +82,13 @@ pub fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
     let by_combination = harmful
         .into_iter()
         .into_group_map_by(|run| plan.combination_of(run.cell));
-    // A round sorts its runs, so the order of the map does not matter.
+    // The cells get sorted, so the order of the map does not matter.
     let worst = by_combination.into_values().flat_map(worst_cells);
-    let runs = iproduct!(worst, seeds[1..].iter().copied());
+    let runs = iproduct!(
+        under_each_profile(worst.collect()),
+        seeds[1..].iter().copied()
+    );
     rounds.run(runs, 0, drop).map(drop)
-}
-
-/// Returns the cells without a case that have runs of their own.
-fn combinations(plan: &Plan) -> impl Iterator<Item = usize> {
-    (0..plan.cells()).filter(|&cell| plan.source(cell) == cell)
 }
 
 /// Returns the cells of the pairs that get all seeds.
