@@ -17,7 +17,7 @@ const ROWS_MAX: usize = 24;
 /// The most maps: one for each of the first combinations.
 const MAPS_MAX: usize = 4;
 /// The x axis is this many times the longest bar, which leaves room for its label.
-const AXIS_FACTOR: f64 = 1.5;
+const AXIS_FACTOR: f64 = 2.0;
 /// The colour bar has this many steps. It ends at twice the length of a fault, because only a bug lasts longer.
 const COLOUR_STEPS: u32 = 4;
 /// Above this fraction of the colour bar, a cell is dark enough for white text.
