@@ -96,7 +96,10 @@ impl<'a> Thresholds<'a> {
             }
             Some(Answer::Never) => format!("not up to {}", self.value(self.last_value())),
             Some(Answer::Always) => "at every value".to_owned(),
-            Some(Answer::Several) => "more than one".to_owned(),
+            Some(Answer::Several) => {
+                let changes = threshold.changes.iter().map(|&value| self.value(value));
+                format!("more than one (near {})", human::listed(changes))
+            }
             Some(Answer::Unclear) => "unclear".to_owned(),
             None => "interrupted".to_owned(),
         }
@@ -117,6 +120,21 @@ impl<'a> Thresholds<'a> {
         texts
             .map(|(axis, value)| (axis.key(), axis.values()[value].text()))
             .collect()
+    }
+
+    /// Returns a sentence for each profile that ignores a varied key. Its equal thresholds are no finding.
+    pub(crate) fn ignored_keys(self) -> Vec<String> {
+        let plan = &self.results.plan;
+        let sentences = plan.profiles.iter().filter_map(|profile| {
+            let axes = plan.varied_axes().iter();
+            let ignored =
+                axes.filter(|axis| !plan.affects(axis, profile) || axis.is_ignored_by(profile));
+            let (name, keys) = (profile.name(), human::listed(ignored.map(Axis::key)));
+            (!keys.is_empty()).then(|| {
+                format!("{name} ignores {keys}, so its threshold does not depend on that.")
+            })
+        });
+        sentences.collect()
     }
 
     /// Returns an object for each search. Its numbers are in the unit of the key's column.

@@ -1095,9 +1095,12 @@ fn scatter(
     } else {
         3.2
     };
-    if marker == Marker::Dot {
-        size *= 0.7;
-    }
+    size *= match marker {
+        Marker::SmallDot => 0.45,
+        Marker::Dot => 0.7,
+        Marker::LargeDot => 1.2,
+        Marker::Cross | Marker::Down | Marker::Up => 1.0,
+    };
 
     ScatterPlot::new()
         .with_data(points)
@@ -1124,7 +1127,7 @@ fn line(points: impl IntoIterator<Item = Point>, colour: &str, width: f64, dash:
 
 fn shape(marker: Marker) -> MarkerShape {
     match marker {
-        Marker::Dot => MarkerShape::Circle,
+        Marker::Dot | Marker::SmallDot | Marker::LargeDot => MarkerShape::Circle,
         Marker::Cross => MarkerShape::Cross,
         Marker::Down => MarkerShape::TriangleDown,
         Marker::Up => MarkerShape::Triangle,

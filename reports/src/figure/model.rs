@@ -185,6 +185,10 @@ pub enum Data {
 pub enum Marker {
     /// A small circle, for ordinary values.
     Dot,
+    /// A smaller circle, for a value that rests on few runs.
+    SmallDot,
+    /// A larger circle, for a value that rests on many runs.
+    LargeDot,
     /// A cross, for lost or rejected records.
     Cross,
     /// A triangle that points down, for a replica that leaves the ISR.

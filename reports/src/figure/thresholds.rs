@@ -1,10 +1,13 @@
 //! The figures of `sweep --find`: the threshold over a varied key, and the runs from which it follows.
 
+use std::ops::RangeInclusive;
+
 use isrlab_runner::threshold::{Answer, Threshold};
 use itertools::{Itertools, chain};
 
 use super::model::{
-    BLUE, Data, ErrorBar, Extent, Figure, FigureRow, GREY, LINES, Marker, PALE_BLUE, Panel, Series,
+    BLUE, Data, ErrorBar, Extent, Figure, FigureRow, GREY, INK, LINES, Marker, PALE_BLUE, Panel,
+    Series,
 };
 use super::scale::Scale;
 use crate::grid::{AxisQuantity, LOG_SCALE, round_numbers};
@@ -16,10 +19,18 @@ use crate::threshold::Thresholds;
 const PANELS_MAX: usize = 6;
 /// An axis of positive numbers is logarithmic if it spans this factor.
 const LOG_SPAN_MIN: f64 = 5.0;
+/// The largest factor between two round numbers, which is from 2 to 5.
+const LOG_TICK_GAP_MAX: f64 = 2.5;
 /// The free space at each end of an axis, as a share of its length.
 const MARGIN: f64 = 0.04;
 const CURVE_HEIGHT: f64 = 240.0;
 const RUNS_HEIGHT: f64 = 90.0;
+/// The more runs a point stands for, the heavier it looks. Later ones are drawn on top.
+const WEIGHTS: [(RangeInclusive<u32>, &str, &str, Marker); 3] = [
+    (1..=4, "1 to 4 runs", GREY, Marker::SmallDot),
+    (5..=19, "5 to 19 runs", BLUE, Marker::Dot),
+    (20..=u32::MAX, "20 or more runs", INK, Marker::LargeDot),
+];
 
 /// Builds the figures that have data.
 pub(super) fn figures(thresholds: Thresholds<'_>) -> Vec<Figure> {
@@ -57,6 +68,30 @@ impl Placement {
         round_numbers(&[low, high], self.is_logarithmic)
     }
 
+    /// Widens the range to round numbers, so that each point lies between two ticks. Also returns those ticks.
+    fn with_round_ends(self) -> (Self, Vec<f64>) {
+        let (low, high) = self.range;
+        let mut ticks = self.round_numbers();
+        let [first, second, ..] = ticks[..] else {
+            return (self, ticks);
+        };
+        let last = ticks[ticks.len() - 1];
+
+        let (below, above) = if self.is_logarithmic {
+            let mut below = round_numbers(&[low / LOG_TICK_GAP_MAX, low], true);
+            let above = round_numbers(&[high, high * LOG_TICK_GAP_MAX], true);
+            (below.pop(), above.first().copied())
+        } else {
+            let step = second - first;
+            (Some(first - step), Some(last + step))
+        };
+        ticks.splice(..0, below.filter(|_| low < first));
+        ticks.extend(above.filter(|_| high > last));
+
+        let range = (ticks[0], ticks[ticks.len() - 1]);
+        (Placement { range, ..self }, ticks)
+    }
+
     fn title(self, label: &str) -> String {
         format!(
             "{label}{}",
@@ -85,10 +120,10 @@ fn curve(thresholds: Thresholds<'_>) -> Option<Figure> {
     let found = thresholds.results.thresholds.iter();
     let numbers = found.filter_map(|threshold| thresholds.numbers(threshold));
     let numbers = numbers.flatten().collect_vec();
-    let y = Placement::of(numbers.iter().copied())?;
+    let (y, ticks) = Placement::of(numbers.iter().copied())?.with_round_ends();
     let placed = |number: f64| (y.position(number), thresholds.format(number));
     let y_scale = Scale::Placed {
-        ticks: y.round_numbers().into_iter().map(placed).collect(),
+        ticks: ticks.into_iter().map(placed).collect(),
         values: numbers.into_iter().map(placed).collect(),
     };
 
@@ -134,6 +169,7 @@ fn curve(thresholds: Thresholds<'_>) -> Option<Figure> {
     };
     let caption = chain!(
         [format!("{interval} are 95 % intervals.")],
+        thresholds.ignored_keys(),
         missing_points(thresholds),
         omitted_panels(by_panel.len())
     );
@@ -250,9 +286,14 @@ fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
     let panels = shown.iter().take(PANELS_MAX).map(|&threshold| {
         let interval = thresholds.numbers(threshold);
         let interval = interval.map(|[_, low, high]| (x.position(low), x.position(high)));
-        let shares = threshold.tried.iter().map(|(&value, tally)| {
-            let share = f64::from(tally.met) / f64::from(tally.runs);
-            (x.position(thresholds.number(value)), share)
+        let points = WEIGHTS.map(|(runs, name, colour, marker)| {
+            let tried = threshold.tried.iter();
+            let tried = tried.filter(|(_, tally)| runs.contains(&tally.runs));
+            let shares = tried.map(|(&value, tally)| {
+                let share = f64::from(tally.met) / f64::from(tally.runs);
+                (x.position(thresholds.number(value)), share)
+            });
+            Series::new(name, colour, Data::Points(marker, shares.collect()))
         });
         let series = [
             Series::new(
@@ -261,11 +302,6 @@ fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
                 Data::Spans((0.0, 1.0), interval.into_iter().collect()),
             ),
             Series::new("", GREY, Data::Limit(0.5)),
-            Series::new(
-                "runs at one value",
-                BLUE,
-                Data::Points(Marker::Dot, shares.collect()),
-            ),
         ];
 
         let profile = thresholds.results.plan.profile(threshold.cell).name();
@@ -277,7 +313,7 @@ fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
             rows: vec![FigureRow {
                 height: RUNS_HEIGHT,
                 includes: (0.0, 1.0),
-                ..FigureRow::new("", Scale::Share, series)
+                ..FigureRow::new("", Scale::Share, chain!(series, points))
             }],
             ..Panel::default()
         }
@@ -285,7 +321,7 @@ fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
 
     let ticks = x.round_numbers().into_iter();
     let ticks = ticks.map(|number| (x.position(number), thresholds.format(number)));
-    let few_runs = "Most runs are near a threshold, and a point elsewhere may be a single run.";
+    let few_runs = "Each point has the runs at one value. The share of a few runs is mostly chance near a threshold.";
     Some(Figure {
         name: "threshold-runs".to_owned(),
         title: format!("the share of the seeds that {}", thresholds.predicate()),
@@ -297,4 +333,26 @@ fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
         caption: chain!([few_runs.to_owned()], omitted_panels(shown.len())).collect(),
         ..Figure::default()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ticks_enclose_all_points() {
+        for (ends, wanted) in [
+            ([3.4, 18.0], &[2.0, 5.0, 10.0, 20.0][..]),
+            ([2.0, 10.0], &[2.0, 5.0, 10.0]),
+            ([2.0, 3.0], &[2.0, 3.0]),
+            (
+                [105.0, 165.0],
+                &[100.0, 110.0, 120.0, 130.0, 140.0, 150.0, 160.0, 170.0],
+            ),
+        ] {
+            let (y, ticks) = Placement::of(ends.into_iter()).unwrap().with_round_ends();
+            assert_eq!(ticks, wanted);
+            assert_eq!(y.range, (wanted[0], wanted[wanted.len() - 1]));
+        }
+    }
 }

@@ -23,8 +23,8 @@ pub(super) struct ThresholdRow<'a> {
     /// Its 95 % interval.
     #[serde(rename = "KEY_high")]
     high: Option<&'a str>,
-    /// `rising` if most seeds meet the condition above the value, and `falling` if they do below it. Otherwise `never`,
-    /// `always`, `several`, `unclear` or `interrupted`.
+    /// `rising` if most seeds meet the condition above the value, and `falling` if they do below it. Otherwise `never`
+    /// or `always` (fewer or more than half at every value), `several`, `unclear` or `interrupted`.
     result: &'static str,
     /// The runs of this search.
     runs: u32,

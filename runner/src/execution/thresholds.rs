@@ -13,6 +13,8 @@ pub struct Threshold {
     pub answer: Option<Answer>,
     /// The runs at each value of the searched key, by its index.
     pub tried: BTreeMap<usize, Tally>,
+    /// For [`Answer::Several`]: the index of a value near each change of the majority.
+    pub changes: Vec<usize>,
     /// The runs that neither proved nor refuted the condition. They count as not meeting it.
     pub undecided: u32,
     /// Without `--where`: the index of the nearest value at which new seeds passed, and those seeds.

@@ -78,6 +78,19 @@ fn without_a_condition_it_names_a_value_at_which_new_seeds_pass() {
         "{threshold}"
     );
 
+    let got = lab.run_line("isrlab sweep t.toml --find producer.p.rate=0/s..100/s --out out");
+    let repeat = got
+        .out
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("repeat "));
+    lab.run_line(repeat.unwrap().trim()).code(1);
+    let figure = lab.read("out/threshold-runs.svg");
+    assert!(figure.contains("1 to 4 runs") && figure.contains("20 or more runs"));
+
+    let got = lab.run_line("isrlab sweep t.toml --find producer.p.rate=50/s..100/s --no-files");
+    let count = "in 2 of 2 seeds at that value";
+    assert!(unwrapped(&got.out).contains(count), "{}", got.shown());
+
     let (rate, first) = (&passing["value"], &passing["seeds"]["first"]);
     let options = format!("--set producer.p.rate={rate}/s --seed {first} --seeds 50");
     lab.run_line(&format!("isrlab sweep t.toml {options} --no-files"))
@@ -116,6 +129,55 @@ fn no_threshold_and_several_give_no_number() {
 }
 
 #[test]
+fn no_threshold_speaks_only_of_the_majority() {
+    for (condition, wanted) in [
+        (
+            "records_offered > 1000",
+            "fewer than half of the seeds have records_offered > 1000 throughout the range \
+             (0 of 5 at 10/s and 0 of 5 at 100/s). That does not mean none",
+        ),
+        (
+            "records_offered < 1000",
+            "more than half of the seeds have records_offered < 1000 throughout the range \
+             (5 of 5 at 10/s and 5 of 5 at 100/s). That does not mean all",
+        ),
+    ] {
+        let options =
+            format!("--find producer.p.rate=10/s..100/s --where '{condition}' --no-files");
+        let got = sweep(&Lab::new(), &options).code(0);
+        assert!(unwrapped(&got.out).contains(wanted), "{}", got.shown());
+    }
+}
+
+#[test]
+fn several_thresholds_are_roughly_located() {
+    let options = "--find producer.p.rate=10/s..100/s --no-files \
+                   --where 'records_offered > 5 && records_offered < 15'";
+    let got = sweep(&Lab::new(), options).code(3);
+    let (_, rest) = got.out.split_once("more than one (near ").unwrap();
+    let (changes, _) = rest.split_once("/s)").unwrap();
+    let (first, second) = changes.split_once("/s and ").unwrap();
+
+    // The majority changes at 5.5 and at 14.5 records in 300 ms.
+    for (found, records) in [(first, 5.5), (second, 14.5)] {
+        let ratio = found.parse::<f64>().unwrap() * 0.3 / records;
+        assert!((0.8..1.25).contains(&ratio), "{changes}");
+    }
+}
+
+#[test]
+fn the_table_and_the_curve_say_that_a_profile_ignores_a_key() {
+    let lab = Lab::new();
+    let options = "--where 'records_failed > 0' --vary broker.session.timeout.ms=6s,9s \
+                   --profile kafka-2.8 --out out";
+    let note = "kafka-2.8 ignores broker.session.timeout.ms";
+    sweep(&lab, &format!("{SIZE} {options}"))
+        .code(0)
+        .out_has(note);
+    assert!(lab.read("out/thresholds.svg").contains(note));
+}
+
+#[test]
 fn a_varied_rate_keeps_its_unit() {
     let options = format!("{SIZE} --where 'records_failed > 0' --vary producer.p.rate=10/s,20/s");
     sweep(&Lab::new(), &format!("{options} --no-files"))
@@ -128,7 +190,7 @@ fn a_range_from_zero_begins_at_the_first_value_that_the_key_accepts() {
     let options = "--find replica.lag.time.max.ms=0..30s --where 'isr_shrinks > 0' --no-files";
     sweep(&Lab::new(), options)
         .code(0)
-        .out_has("There is no threshold from 500 ms to 30 s.");
+        .out_has("There is no threshold from 500 ms to 30 s: fewer than half");
 }
 
 #[test]

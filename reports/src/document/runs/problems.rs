@@ -76,7 +76,11 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
     }
 
     let total = group.quoted();
-    if total.outcome.is_failure() {
+    // Without `--where`, the failures that `--find` provokes are its subject.
+    let find = results.plan.find.as_ref();
+    let is_sought = total.check.excuse == Some(Excuse::Sought)
+        && find.is_some_and(|find| find.condition.is_none());
+    if total.outcome.is_failure() || (is_sought && !total.command.is_empty()) {
         // An invariant has a trace as its command, which needs no option to show the details.
         let needs_option = total.command.starts_with("isrlab replay ");
         let option = if needs_option { " --verbose" } else { "" };
@@ -434,7 +438,10 @@ pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> Strin
         text += &format!(" with {}", listed(names));
     }
     if seed.is_some() {
-        let share = format!("{} of {} seeds", count(total.runs), count(seeds));
+        let mut share = format!("{} of {} seeds", count(total.runs), count(seeds));
+        if plan.find.is_some() {
+            share += " at that value";
+        }
         text += &if is_failure && results.trial.is_some() {
             ", the first that failed".to_owned()
         } else if is_failure {

@@ -1,7 +1,7 @@
 //! The document of `sweep --find`.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::threshold::{Answer, Direction, PASSING_SEEDS, Threshold};
+use isrlab_runner::threshold::{Answer, Direction, PASSING_SEEDS, Tally, Threshold};
 use isrlab_scenarios::ColumnUnit;
 use itertools::{Itertools, chain};
 
@@ -81,19 +81,54 @@ fn answers(thresholds: Thresholds<'_>) -> Vec<Block> {
         }
     });
 
-    let note = match sides[..] {
-        [side] => format!("Most seeds {predicate} at that value and {side}."),
-        [] if all.iter().all(has_no_threshold) => {
-            let [low, high] = [0, thresholds.last_value()].map(|value| thresholds.value(value));
-            format!("There is no threshold from {low} to {high}.")
-        }
-        _ => String::new(),
+    let side = match sides[..] {
+        [side] => Some(format!("Most seeds {predicate} at that value and {side}.")),
+        _ => None,
     };
-    vec![Block::Note(heading), table, Block::Note(note)]
+    let absent = [Answer::Never, Answer::Always].map(|answer| no_threshold(thresholds, answer));
+    let notes = chain!(
+        side,
+        absent.into_iter().flatten(),
+        thresholds.ignored_keys()
+    );
+    chain!([Block::Note(heading), table], notes.map(Block::Note)).collect()
 }
 
-fn has_no_threshold(threshold: &Threshold) -> bool {
-    matches!(threshold.answer, Some(Answer::Never | Answer::Always))
+/// Explains [`Answer::Never`] or [`Answer::Always`], if a search has it. Both speak only of the majority of the seeds.
+fn no_threshold(thresholds: Thresholds<'_>, answer: Answer) -> Option<String> {
+    let all = &thresholds.results.thresholds;
+    let searches = all.iter().filter(|search| search.answer == Some(answer));
+    let searches = searches.collect_vec();
+    let text = thresholds.text(searches.first()?);
+    let (majority, bound, extreme) = match answer {
+        Answer::Never => ("fewer", "at most ", "none"),
+        _ => ("more", "at least ", "all"),
+    };
+    let bound = if searches.len() > 1 { bound } else { "" };
+
+    // A threshold can lie beyond either end. Of several searches, this quotes the one that is nearest to it.
+    let ends = [0, thresholds.last_value()];
+    let counts = ends.iter().filter_map(|end| {
+        let distance = |tally: &Tally| (f64::from(tally.met) / f64::from(tally.runs) - 0.5).abs();
+        let tallies = searches.iter().filter_map(|search| search.tried.get(end));
+        let Tally { met, runs } =
+            tallies.min_by(|one, other| distance(one).total_cmp(&distance(other)))?;
+        let value = thresholds.value(*end);
+        Some(format!("{bound}{met} of {runs} at {value}"))
+    });
+
+    let start = if searches.len() == all.len() {
+        let [low, high] = ends.map(|end| thresholds.value(end));
+        format!("There is no threshold from {low} to {high}:")
+    } else {
+        format!("Where the result is \"{text}\",")
+    };
+    Some(format!(
+        "{start} {majority} than half of the seeds {} throughout the range ({}). \
+         That does not mean {extreme}; to test a value, sweep it with --seeds in place of --find.",
+        thresholds.predicate(),
+        human::listed(counts)
+    ))
 }
 
 /// Returns the table of the values at which new seeds passed; nothing without any.

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
+
 use super::posterior::{Belief, Posterior};
 use super::{Answer, Direction, Tally};
 
@@ -79,7 +81,7 @@ impl<'a> Locator<'a> {
         if self.tried.is_empty() {
             return Step::Run(self.scan());
         }
-        if self.clear_majorities() > 2 {
+        if self.clear_majorities().len() > 2 {
             return Step::Done(Answer::Several);
         }
 
@@ -147,10 +149,11 @@ impl<'a> Locator<'a> {
             .collect()
     }
 
-    /// Counts the stretches of values with a clear majority, each with the opposite outcome of the one before it.
-    fn clear_majorities(&self) -> usize {
+    /// Finds the stretches of values with a clear majority, each with the opposite outcome of the one before it.
+    /// Returns the rank of each one's last value among the tried ones, and whether its majority meets the condition.
+    fn clear_majorities(&self) -> Vec<(usize, bool)> {
         let tallies: Vec<_> = self.tried.values().collect();
-        let mut count = 0;
+        let mut stretches = Vec::new();
         let mut previous = None;
         let mut start = 0;
         for end in 0..tallies.len() {
@@ -162,13 +165,30 @@ impl<'a> Locator<'a> {
                 let is_clear = lead * lead >= CLEAR_DEVIATIONS * CLEAR_DEVIATIONS * runs;
                 if is_clear && previous != Some(lead > 0.0) {
                     previous = Some(lead > 0.0);
-                    count += 1;
+                    stretches.push((end, lead > 0.0));
                     start = end + 1;
                     break;
                 }
             }
         }
-        count
+        stretches
+    }
+
+    /// Returns a value near each change from one clear majority to the next.
+    pub(super) fn changes(&self) -> Vec<usize> {
+        let tried = self.tried.iter().collect_vec();
+        let stretches = self.clear_majorities().into_iter().tuple_windows();
+        let changes = stretches.filter_map(|((from, is_met), (to, _))| {
+            // The earlier outcome gains on the other until the change, and then loses.
+            let leads = tried[from..to].iter().scan(0, |lead, (_, tally)| {
+                *lead += i64::from(tally.with(is_met)) - i64::from(tally.with(!is_met));
+                Some(*lead)
+            });
+            let before = from + leads.position_max()?;
+            let [left, right] = [before, before + 1].map(|rank| self.positions[*tried[rank].0]);
+            Some(self.nearest(left.midpoint(right)))
+        });
+        changes.collect()
     }
 
     /// Returns the answer if the search ended now.

@@ -52,6 +52,9 @@ impl<'a> Search<'a> {
                 Step::Done(answer) => answer,
             };
             self.result.answer = Some(answer);
+            if answer == Answer::Several {
+                self.result.changes = locator.changes();
+            }
             let walk = Walk::start(answer, &self.result.tried, positions);
             self.stage = match walk.filter(|_| find.condition.is_none()) {
                 Some(walk) => Stage::Walking(walk),
