@@ -64,7 +64,10 @@ fn answers(thresholds: Thresholds<'_>) -> Vec<Block> {
     let all = &thresholds.results.thresholds;
     let predicate = thresholds.predicate();
     let side = |threshold: &Threshold| match threshold.answer? {
-        Answer::Found { direction, .. } if direction == Direction::Rising => Some("above"),
+        Answer::Found {
+            direction: Direction::Rising,
+            ..
+        } => Some("above"),
         Answer::Found { .. } => Some("below"),
         _ => None,
     };
