@@ -13,6 +13,7 @@ use super::settings::apply;
 use super::{Blueprint, share, throttle, timestamps};
 use crate::file::schema::SchemaNode;
 use crate::file::{ClusterSettings, Settings};
+use crate::sweep::Axis;
 use crate::text::diagnostic::Problem;
 
 /// Returns false for a broker setting that the profile ignores, and true for all other keys.
@@ -45,6 +46,16 @@ pub fn has_effect(key: &str, profile: &Profile) -> bool {
 pub(crate) fn ignores(profile: &Profile, name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
         && !(has_setting(name, profile) && has_effect(name, profile))
+}
+
+impl Axis {
+    /// Whether the key is a setting of brokers or topics that the profile lacks or never reads.
+    pub fn is_ignored_by(&self, profile: &Profile) -> bool {
+        let key = self.key();
+        let of_topic = || Some(key.strip_prefix("topic.")?.split_once('.')?.1);
+        let name = key.strip_prefix("settings.").or_else(of_topic);
+        ignores(profile, name.unwrap_or(key))
+    }
 }
 
 /// Returns false for a setting that this version of the Java clients lacks, and true for all other keys.

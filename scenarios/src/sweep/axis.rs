@@ -7,12 +7,10 @@
 use std::collections::HashSet;
 use std::str::FromStr;
 
-use isrlab_protocol::Profile;
 use isrlab_protocol::value::{parse_bandwidth, parse_duration};
 
 use super::quantity::Quantity;
 use super::range::{self, RangeError, Scale, VALUES_MAX};
-use crate::build::supported::ignores;
 use crate::text::suggest::excerpt;
 
 /// A key and the values that it takes in a sweep.
@@ -78,14 +76,6 @@ impl Axis {
     /// Returns the varied key, as `--set` accepts it.
     pub fn key(&self) -> &str {
         &self.key
-    }
-
-    /// Whether the key is a setting of brokers or topics that the profile lacks or never reads.
-    pub fn is_ignored_by(&self, profile: &Profile) -> bool {
-        let key = self.key();
-        let of_topic = || Some(key.strip_prefix("topic.")?.split_once('.')?.1);
-        let name = key.strip_prefix("settings.").or_else(of_topic);
-        ignores(profile, name.unwrap_or(key))
     }
 
     /// Returns the text that the axis was parsed from, `KEY=…`.
