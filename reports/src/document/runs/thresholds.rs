@@ -117,6 +117,8 @@ fn no_threshold(thresholds: Thresholds<'_>, answer: Answer) -> Option<String> {
         let Tally { met, runs } =
             tallies.min_by(|one, other| distance(one).total_cmp(&distance(other)))?;
         let value = thresholds.value(*end);
+        let is_unanimous = *met == 0 || met == runs;
+        let bound = if is_unanimous { "" } else { bound };
         Some(format!("{bound}{met} of {runs} at {value}"))
     });
 
