@@ -11,7 +11,9 @@ use isrlab_reports::document::Document;
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::human;
 use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{Identity, RunTables, write_checks, write_effects, write_map};
+use isrlab_reports::table::{
+    EventFiles, Identity, RunTables, write_checks, write_effects, write_map,
+};
 use isrlab_runner::folder::{Folder, Manifest, Original, PLAN_FILE, REPORT_FILE};
 use isrlab_runner::{
     Control, ExitCode, Finished, Parts, Plan, PlanResults, Rounds, RunError, RunRecord, Seeds, dask,
@@ -310,15 +312,18 @@ fn repeat_folder(original: &Original) -> PathBuf {
 /// The records of the finished runs, as they are read from their parts.
 type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
 
-/// Writes the finished runs to `tables` while `add_up` reads them, so that each part is read once.
+/// Writes the finished runs to the tables of `folder` while `add_up` reads them, so that each part is read once.
 pub(crate) fn tabulate(
     mut records: impl Iterator<Item = Result<RunRecord, RunError>>,
-    tables: Option<RunTables<'_>>,
+    folder: Option<&mut Folder>,
+    identity: Identity<'_>,
+    events: Option<&EventFiles<'_>>,
     add_up: impl FnOnce(Records<'_>) -> Result<PlanResults, RunError>,
 ) -> Result<PlanResults, RunError> {
-    let Some(mut tables) = tables else {
+    let Some(folder) = folder else {
         return add_up(&mut records);
     };
+    let mut tables = RunTables::create(folder, identity, events)?;
     let results = add_up(&mut records.map(|record| tables.add(record?)))?;
     tables.commit().map(|()| results)
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use isrlab_reports::document;
 use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{Identity, RunTables, write_thresholds};
+use isrlab_reports::table::{Identity, write_thresholds};
 use isrlab_runner::{ExitCode, Plan, PlanResults, RunError, threshold};
 
 use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
@@ -44,12 +44,13 @@ pub(crate) fn run(plan: &Plan, options: &RunArgs, remote: &Remote) -> Result<Exi
         let mut rounds = options.open_rounds(plan, &path, remote, control);
         let thresholds = threshold::search(plan, &mut rounds)?;
 
-        let tables = folder
-            .as_mut()
-            .map(|folder| RunTables::create(folder, identity, None));
-        let mut results = tabulate(rounds.records(), tables.transpose()?, |records| {
-            PlanResults::of_sweep(&rounds.plan(), records)
-        })?;
+        let mut results = tabulate(
+            rounds.records(),
+            folder.as_mut(),
+            identity,
+            None,
+            |records| PlanResults::of_sweep(&rounds.plan(), records),
+        )?;
         results.add_thresholds(thresholds);
         if let Some(folder) = &mut folder {
             write_thresholds(folder, &results)?;

@@ -9,7 +9,7 @@ use std::sync::Mutex;
 
 use clap::Args;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, Identity, RunTables, write_differences};
+use isrlab_reports::table::{EventFiles, Identity, write_differences};
 use isrlab_reports::{document, story};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
@@ -124,12 +124,13 @@ pub(crate) fn run_sweep(
             None => parts.run(&run_unobserved)?,
         }
 
-        let tables = folder
-            .as_mut()
-            .map(|folder| RunTables::create(folder, identity, None));
-        let mut results = tabulate(parts.records(), tables.transpose()?, |records| {
-            PlanResults::of_sweep(plan, records)
-        })?;
+        let mut results = tabulate(
+            parts.records(),
+            folder.as_mut(),
+            identity,
+            None,
+            |records| PlanResults::of_sweep(plan, records),
+        )?;
         match &mut folder {
             Some(folder) => write_differences(folder, &parts, &mut results)?,
             None => results.compare(&parts, |_| Ok(()))?,
@@ -199,10 +200,13 @@ fn run_observed(
 
     let events = events_of(plan);
     let identity = Identity::by_profile(plan);
-    let tables = folder.map(|folder| RunTables::create(folder, identity, events.as_ref()));
-    let mut results = tabulate(parts.records(), tables.transpose()?, |records| {
-        PlanResults::of_trial(plan, trial, records)
-    })?;
+    let mut results = tabulate(
+        parts.records(),
+        folder,
+        identity,
+        events.as_ref(),
+        |records| PlanResults::of_trial(plan, trial, records),
+    )?;
     results.explain(budget)?;
 
     let kept_runs = Mutex::new(kept_runs);

@@ -1,5 +1,7 @@
 //! Words the entry of a check that did not pass: what happened, and the labelled lines below that.
 
+use std::path::Path;
+
 use isrlab_runner::{
     Check, CheckId, CheckKind, CheckTotal, Excuse, MAIN_METRICS, Observed, Outcome, PlanResults,
     Status,
@@ -451,4 +453,16 @@ pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> Strin
         };
     }
     text
+}
+
+/// Returns the command that shows a failure in a saved scenario. Some failures fail a replay only if their property is
+/// `required`, or only in a test.
+pub(super) fn replay_of_file(path: &Path, required: Option<&str>, needs_test: bool) -> String {
+    let option = match required {
+        Some(property) => format!(" --require {}", isrlab_runner::quoted(property)),
+        None if needs_test => " --strict".to_owned(),
+        None => String::new(),
+    };
+    let file = isrlab_runner::quoted(&path.to_string_lossy());
+    format!("isrlab replay {file}{option} --verbose")
 }

@@ -415,22 +415,12 @@ fn when(results: &PlanResults, group: &Group<'_>, example: Option<&Example>) -> 
 
 /// Returns the command that replays an example from the file at `path`.
 fn replay_command(results: &PlanResults, example: &Example, path: &Path) -> String {
-    // Some findings fail a replay only with an option.
     let plan = &results.plan;
     let gate = plan.gate.with_scenario(&plan.scenario);
     let Finding { kind, property, .. } = &example.finding;
-    let option = if gate.requires(property) || example.finding.is_risk() {
-        format!(" --require {}", quoted(property))
-    } else if *kind == CheckKind::AllowedLoss && plan.strictness().is_test() {
-        " --strict".to_owned()
-    } else {
-        String::new()
-    };
-
-    format!(
-        "isrlab replay {}{option} --verbose",
-        quoted(&path.to_string_lossy())
-    )
+    let is_required = gate.requires(property) || example.finding.is_risk();
+    let needs_test = *kind == CheckKind::AllowedLoss && plan.strictness().is_test();
+    problems::replay_of_file(path, is_required.then_some(property), needs_test)
 }
 
 /// Tells one example step by step. The page must not depend on the name of its folder.

@@ -7,7 +7,6 @@ use isrlab_runner::folder::Folder;
 use isrlab_runner::worst::{Cases, Kind, SLOW_DISK_EXTRA};
 use isrlab_runner::{
     CheckId, CheckKind, CheckTotal, Excuse, Plan, PlanResults, RankedRun, Ranking, RankingRow,
-    quoted,
 };
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::Component;
@@ -426,18 +425,9 @@ fn entry(
 
 /// Returns the command that shows a failed check in the saved scenario at `path`.
 pub fn replay_command(plan: &Plan, total: &CheckTotal, path: &Path) -> String {
-    // Some violations fail a replay only with an option.
-    let option = if plan.gate.demands(&total.check) {
-        format!(" --require {}", quoted(&total.check.name))
-    } else if total.check.kind == CheckKind::AllowedLoss {
-        " --strict".to_owned()
-    } else {
-        String::new()
-    };
-    format!(
-        "isrlab replay {}{option} --verbose",
-        quoted(&path.to_string_lossy())
-    )
+    let check = &total.check;
+    let required = plan.gate.demands(check).then_some(check.name.as_str());
+    problems::replay_of_file(path, required, check.kind == CheckKind::AllowedLoss)
 }
 
 /// Points a failed limit to `fuzz.kinds`, with the kinds of which every single fault met it.
