@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** Each test fails on Kafka 4.4.0. Its name starts with the name of a bug in docs/findings. */
+/** Each test fails on Kafka 4.4.0. Its name starts with the name of a bug in docs/bugs. */
 public class ControllerBugsTest {
     @Test
     public void testRemovedReplicaElected() throws Exception {

@@ -40,7 +40,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import scala.Option;
 
-/** Each test fails on Kafka 4.4.0. Its name starts with the name of a bug or a rule in docs/findings. */
+/** Each test fails on Kafka 4.4.0. Its name starts with the name of a bug in docs/bugs, or of an ISR rule. */
 public class LeaderBugsTest extends AbstractPartitionTest {
     private static final int MAX_BYTES = 1024;
     private static final short ACKS_ALL = -1;

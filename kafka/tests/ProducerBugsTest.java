@@ -14,7 +14,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Each test fails on Kafka 4.4.0. Its name starts with the name of a bug in docs/findings. */
+/** Each test fails on Kafka 4.4.0. Its name starts with the name of a bug in docs/bugs. */
 public class ProducerBugsTest {
     private final SenderTest senderTest = new SenderTest();
 

@@ -32,7 +32,7 @@ pub fn versions_reference() -> String {
 fn append_defects(page: &mut String) {
     page.push_str(
         "\n## Known bugs\n\nEach profile has the bugs of its version. `--set fixed=NAME` removes one, with the bugs whose fixes that builds on, and `--set defects=NAME` adds one. \
-         `--set fixed=all` applies all [our proposed fixes](../findings/fuzzing.md). \
+         `--set fixed=all` applies all [our proposed fixes](../bugs/index.md). \
          The ranges omit the `-zk` profiles.\n",
     );
     let rows = Defect::ALL.map(|defect| {

@@ -5,7 +5,7 @@ import org.apache.kafka.clients.admin.UpdateFeaturesOptions;
 import org.apache.kafka.common.config.ConfigResource;
 
 /**
- * Shows the bug of docs/findings/disabled-elr.md: the controller elects from an ELR that it no longer maintains.
+ * Shows the bug of docs/bugs/disabled-elr.md: the controller elects from an ELR that it no longer maintains.
  *
  * <p>With {@code --control}, the feature stays enabled. Broker 3 has no replica, and only answers the clients.
  */

@@ -2,7 +2,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Shows the bug of docs/findings/removed-directory.md: a replica stays in the ELR after its log directory is removed. */
+/** Shows the bug of docs/bugs/removed-directory.md: a replica stays in the ELR after its log directory is removed. */
 public class RemovedDirectory {
     static final String TOPIC = "orders";
     static final int RECORDS = 100;

@@ -5,7 +5,7 @@ import java.util.Set;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.TopicPartition;
 
-/** Shows the bug of docs/findings/stale-directory-index.md: a directory fails that once held a deleted topic. */
+/** Shows the bug of docs/bugs/stale-directory-index.md: a directory fails that once held a deleted topic. */
 public class StaleDirectoryIndex {
     static final String EVENT = "processBrokerHeartbeat";
 

@@ -1,6 +1,6 @@
 import java.util.List;
 
-/** Shows the bug of docs/findings/stale-elr-index.md: a crashed broker cannot register after a topic was deleted. */
+/** Shows the bug of docs/bugs/stale-elr-index.md: a crashed broker cannot register after a topic was deleted. */
 public class StaleElrIndex {
     static final String TOPIC = "orders";
     static final String EVENT = "registerBroker";

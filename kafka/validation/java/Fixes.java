@@ -4,7 +4,7 @@ import javassist.*;
 import javassist.expr.*;
 
 /**
- * Applies fixes that docs/findings proposes to the classes of Kafka 4.4.0. Kafka's distribution has Javassist.
+ * Applies fixes that docs/bugs proposes to the classes of Kafka 4.4.0. Kafka's distribution has Javassist.
  *
  *     java -cp "$KAFKA/libs/*" Fixes.java FOLDER NAME...
  *

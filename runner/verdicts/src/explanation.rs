@@ -198,22 +198,24 @@ impl Remedy {
 /// Returns the page that describes a known bug, as a path in isrlab's repository. It may end with an anchor.
 pub fn page_of(bug: Cause) -> String {
     let page = match bug {
-        Cause::LastReplicaStanding => "kip-966.md",
-        Cause::Defect(Defect::Kafka4485) => "isr.md",
+        Cause::LastReplicaStanding => "findings/kip-966.md",
+        Cause::Defect(Defect::Kafka4485) => "findings/isr.md",
         Cause::Defect(Defect::MinIsrOfPartition0) => {
-            "leads.md#partition-0-caps-the-minimum-of-the-other-partitions"
+            "bugs/leads.md#partition-0-caps-the-minimum-of-the-other-partitions"
         }
-        Cause::Defect(Defect::LateProposal) => "leads.md#an-isr-change-arrives-after-its-retry",
+        Cause::Defect(Defect::LateProposal) => {
+            "bugs/leads.md#an-isr-change-arrives-after-its-retry"
+        }
         Cause::Defect(Defect::UnregisteredLeader) => {
-            "leads.md#a-restarted-leader-commits-before-it-has-registered"
+            "bugs/leads.md#a-restarted-leader-commits-before-it-has-registered"
         }
-        Cause::Defect(Defect::NewDiskClearsElr) => "new-disk-clears-elr.md",
-        Cause::Defect(Defect::UnassignedIsrMember) => "fuzzing.md#with-zookeeper",
+        Cause::Defect(Defect::NewDiskClearsElr) => "bugs/new-disk-clears-elr.md",
+        Cause::Defect(Defect::UnassignedIsrMember) => "bugs/index.md#with-zookeeper",
         Cause::Defect(defect) if Defect::WITH_PROPOSED_FIX.contains(&defect) => {
-            &format!("{}.md", defect.name().to_lowercase())
+            &format!("bugs/{}.md", defect.name().to_lowercase())
         }
-        Cause::Defect(_) => return "docs/reference/versions.md#known-bugs".to_owned(),
-        _ => return "docs/reference/guarantees.md#all-guarantees-and-causes".to_owned(),
+        Cause::Defect(_) => "reference/versions.md#known-bugs",
+        _ => "reference/guarantees.md#all-guarantees-and-causes",
     };
-    format!("docs/findings/{page}")
+    format!("docs/{page}")
 }

@@ -1,4 +1,4 @@
-//! The fixes that docs/findings proposes remove the violations of their defects.
+//! The fixes that docs/bugs proposes remove the violations of their defects.
 
 use isrlab_protocol::profile::Defect;
 use isrlab_scenarios::Scenario;

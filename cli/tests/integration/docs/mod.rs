@@ -1,6 +1,6 @@
 //! The pages agree with the program and with the stored runs.
 
-mod findings;
+mod bugs;
 mod kafka_19996;
 mod links;
 mod method;

@@ -204,9 +204,8 @@ fn a_bug_that_fails_an_expectation_is_offered_as_a_fix_and_cannot_be_allowed() {
     // The bug strikes with seed 5, but not with seed 4.
     let sweep = "isrlab sweep zone.toml --seed 4 --seeds 2 --strict --no-files --allow KAFKA-14359 \
                 --allow not-simulated.controller-loss";
-    assert_offer_works(&lab, sweep, "--set fixed=KAFKA-14359").out_has(
-        "its bug KAFKA-14359 (docs/findings/kafka-14359.md): the check held when seed 5 was",
-    );
+    assert_offer_works(&lab, sweep, "--set fixed=KAFKA-14359")
+        .out_has("its bug KAFKA-14359 (docs/bugs/kafka-14359.md): the check held when seed 5 was");
 }
 
 #[test]
@@ -414,7 +413,7 @@ fn only_clients_from_3_6_on_stay_blocked_after_an_expired_first_attempt() {
     lab.run_line(replay)
         .code(1)
         .out_has("why expired-first-attempt.")
-        .out_has("docs/findings/expired-first-attempt.md");
+        .out_has("docs/bugs/expired-first-attempt.md");
     for (options, code) in [
         ("--set producer.client.version=3.6", 1),
         ("--set producer.client.version=3.5", 0),

@@ -1,6 +1,6 @@
 //! Recognises the listed bugs of Kafka and limits of isrlab by their mechanisms.
 //!
-//! The bugs are in `docs/findings`, and the limits in `docs/reference/limits.md`.
+//! The bugs are in `docs/bugs`, and the limits in `docs/reference/limits.md`.
 //! A *stale entry* is a partition that Kafka's index of ELRs lists for a broker, but should not.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -760,7 +760,7 @@ fn a_removed_last_leader_cannot_be_unfenced_unless_that_is_fixed() {
     }
 }
 
-/// The third requests of `docs/findings/stuck-reassignment.md`.
+/// The third requests of `docs/bugs/stuck-reassignment.md`.
 #[test]
 fn a_dropped_replica_counts_as_an_original_one_also_with_the_fix() {
     // Partition 3 is on brokers 1 and 2.

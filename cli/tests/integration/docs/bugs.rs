@@ -1,6 +1,6 @@
 //! The pages on Kafka's bugs agree with the list of bugs, and with the stored runs that they quote.
 //!
-//! The list is the table in `docs/findings/fuzzing.md`. A page's *stored runs* are the `.json` and `.txt` files
+//! The list is the table in `docs/bugs/index.md`. A page's *stored runs* are the `.json` and `.txt` files
 //! of `kafka/validation` that it names.
 
 use itertools::Itertools;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::links::anchor;
 use crate::common::{files, root};
 
-const LIST: &str = "docs/findings/fuzzing.md";
+const LIST: &str = "docs/bugs/index.md";
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).expect(path)
@@ -83,7 +83,7 @@ impl Bug {
 /// Returns the page or the section to which a link of the list leads.
 fn linked_text(target: &str) -> String {
     let (file, fragment) = target.split_once('#').unwrap_or((target, ""));
-    let page = read(&format!("docs/findings/{file}"));
+    let page = read(&format!("docs/bugs/{file}"));
     if fragment.is_empty() {
         return page;
     }
