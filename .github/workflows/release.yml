@@ -1,5 +1,5 @@
 # A tag such as v0.2.0 publishes archives, wheels and a source distribution.
-# Started by hand, this only builds and tests them.
+# Started manually, this only builds and tests them.
 name: Release
 
 on:

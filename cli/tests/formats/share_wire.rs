@@ -56,7 +56,7 @@ fn response() -> DescribeShareGroupOffsets {
     }
 }
 
-/// The example, worked out by hand from the message's definition.
+/// The example, derived without a script from the message's definition.
 fn bytes(lags: [&[u8]; 2]) -> Vec<u8> {
     let mut out = vec![0, 0, 0, 3]; // ThrottleTimeMs
     out.extend([2]); // one group

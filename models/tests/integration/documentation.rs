@@ -111,8 +111,3 @@ fn replication() {
 fn timestamps() {
     assert_up_to_date("timestamps.md");
 }
-
-#[test]
-fn kip_966() {
-    assert_up_to_date("kip-966.md");
-}

@@ -1,4 +1,4 @@
-//! The facts that `isrlab logs` finds. The expected values were read from the lines by hand.
+//! The facts that `isrlab logs` finds. The expected values were read from the lines without a script.
 
 use std::path::PathBuf;
 

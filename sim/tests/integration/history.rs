@@ -1,4 +1,4 @@
-//! The history checker on hand-written histories. `runner/tests/integration/history.rs` tests it on random runs.
+//! The history checker on invented histories. `runner/tests/integration/history.rs` tests it on random runs.
 
 use std::collections::BTreeSet;
 

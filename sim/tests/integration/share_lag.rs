@@ -1,4 +1,4 @@
-//! The lag of a share partition, with expected values that were calculated by hand.
+//! The lag of a share partition, with expected values that were calculated without a script.
 
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::properties::lag::ReaderProgress;

@@ -1,4 +1,4 @@
-//! Timestamps at and next to the broker's limits, with results that were calculated by hand.
+//! Timestamps at and next to the broker's limits, with results that were calculated without a script.
 
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::timestamp::{

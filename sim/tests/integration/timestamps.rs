@@ -1,4 +1,4 @@
-//! Broker timestamps in a simulated cluster. The expected values were calculated by hand.
+//! Broker timestamps in a simulated cluster. The expected values were calculated without a script.
 
 use isrlab_protocol::TimeMs;
 use isrlab_protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules, TimestampType};

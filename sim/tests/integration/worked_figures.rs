@@ -1,4 +1,4 @@
-//! Cases that were calculated by hand from the rules of each version, to the millisecond.
+//! Cases that were calculated without a script from the rules of each version, to the millisecond.
 //!
 //! One record arrives every 10 ms from 5 ms on. The first fetch arrives at 1 ms. A fetch takes no
 //! time to reach the leader, and its response takes one round trip. The lag time is 10 s.

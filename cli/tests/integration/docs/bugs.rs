@@ -25,13 +25,13 @@ struct Bug {
     needs: String,
     found_by: String,
     is_known: bool,
-    evidence: String,
+    fix_tested: String,
 }
 
 impl Bug {
     fn parse(row: &str) -> Bug {
         let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
-        let [link, effect, needs, _versions, found_by, known, evidence] = cells[..] else {
+        let [link, effect, needs, _versions, found_by, known, fix_tested] = cells[..] else {
             panic!("a row needs seven cells: {row}");
         };
         let (name, target) = link.split_once("](").unwrap();
@@ -42,12 +42,12 @@ impl Bug {
             needs: needs.to_owned(),
             found_by: found_by.to_owned(),
             is_known: known != "not found",
-            evidence: evidence.to_owned(),
+            fix_tested: fix_tested.to_owned(),
         }
     }
 
     fn has_command(&self) -> bool {
-        self.evidence.contains("command")
+        self.page.contains(" --kafka 4.") || self.page.contains("/findings/run ")
     }
 
     /// Whether the simulator or a model found this bug.
@@ -277,20 +277,18 @@ fn each_bug_with_a_command_has_one_run_that_shows_it() {
 }
 
 #[test]
-fn each_bug_to_report_has_one_clean_run_with_a_remedy_or_is_said_to_lack_it() {
-    for bug in bugs().into_iter().filter(Bug::is_to_report) {
+fn the_list_says_which_fixes_ran_on_brokers() {
+    for bug in bugs() {
+        let name = &bug.name;
         let runs = bug.stored_runs();
-        let fixed: Vec<&StoredRun> = runs.iter().filter(|run| run.remedy.is_some()).collect();
-        if fixed.is_empty() {
-            let releasing = read("RELEASING.md");
-            let mut lines = releasing.lines();
-            let exceptions = lines.find(|line| line.contains("no run with a fix"));
-            assert!(exceptions.unwrap().contains(&bug.name), "{}", bug.name);
-            continue;
+        for run in runs.iter().filter(|run| run.remedy.is_some()) {
+            assert!(!run.has_violation && !run.log.is_empty(), "{name}");
         }
-        assert_eq!(fixed.len(), 1, "{}", bug.name);
-        assert!(!fixed[0].has_violation, "{}", bug.name);
-        assert!(!fixed[0].log.is_empty(), "{}", bug.name);
+
+        let is_stored = runs.iter().any(|run| run.remedy == Some("fix"));
+        let has_patch = is_stored || bug.page.contains(" --fixed ");
+        assert_eq!(bug.fix_tested == "brokers", is_stored, "{name}");
+        assert_eq!(bug.fix_tested.starts_with("brokers"), has_patch, "{name}");
     }
 }
 
@@ -308,35 +306,12 @@ fn the_runs_of_the_stale_elr_index_show_the_fix_and_the_workaround() {
 }
 
 #[test]
-fn the_list_names_the_evidence_that_exists() {
-    for bug in bugs() {
-        let (fixed, released): (Vec<StoredRun>, Vec<StoredRun>) = bug
-            .stored_runs()
-            .into_iter()
-            .partition(|run| run.remedy.is_some());
-        let has_command = bug.page.contains(" --kafka 4.") || bug.page.contains("/findings/run ");
-        let kinds = [
-            ("by hand", !has_command),
-            ("command", has_command),
-            ("result", !released.is_empty()),
-            ("log", released.iter().any(|run| !run.log.is_empty())),
-        ];
-        let evidence = kinds
-            .into_iter()
-            .filter_map(|(kind, exists)| exists.then_some(kind))
-            .chain(fixed.iter().filter_map(|run| run.remedy))
-            .join(", ");
-        assert_eq!(bug.evidence, evidence, "{}", bug.name);
-    }
-}
-
-#[test]
 fn the_numbers_of_bugs_are_those_of_the_list() {
     let bugs = open_bugs();
     let count = |applies: fn(&Bug) -> bool| bugs.iter().filter(|bug| applies(bug)).count();
     let listed = bugs.len();
     let repeatable = count(Bug::has_command);
-    let by_hand = listed - repeatable;
+    let without_command = listed - repeatable;
     let known = count(|bug| bug.is_known);
     let not_found = listed - known;
 
@@ -345,8 +320,8 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
     let found_by_isrlab = count(|bug| bug.is_found_by_isrlab() && bug.has_command());
 
     let in_list = [
-        format!("lists {listed} bugs. You can reproduce {repeatable} of them"),
-        format!("a real run for each of those. The remaining {by_hand} of the table"),
+        format!("lists {listed} bugs, ordered by harm. You can reproduce {repeatable} of them"),
+        format!("The other {without_command} ("),
         format!("{known} are known or partly known. For the other {not_found} we"),
     ];
     let in_readme = [
@@ -390,17 +365,19 @@ fn each_report_of_a_loss_or_a_resignation_starts_with_its_result() {
 }
 
 #[test]
-fn each_junit_test_that_a_page_names_exists() {
-    let folder = root().join("kafka/tests");
-    let sources: String = files(&folder)
+fn each_junit_test_that_a_page_runs_exists() {
+    let sources: String = files(&root().join("kafka/tests"))
         .iter()
         .filter_map(|path| std::fs::read_to_string(path).ok())
         .collect();
+    let sources = sources.to_lowercase();
+
     for bug in bugs() {
-        let spans = bug.page.split('`').skip(1).step_by(2);
-        for name in spans.filter(|span| span.starts_with("test")) {
-            assert!(sources.contains(name), "{}: {name}", bug.name);
-        }
+        let has_test = sources.contains(&format!("void test{}(", bug.name.replace('-', "")));
+        let has_command = bug
+            .page
+            .contains(&format!("`kafka/tests/run {}`", bug.name));
+        assert_eq!(has_command, has_test, "{}", bug.name);
     }
 }
 
@@ -423,7 +400,7 @@ fn the_range_of_errors_is_that_of_the_twenty_runs() {
         format!("a plain crash is {crash_error} off"),
     ];
     assert_says("README.md", &claims);
-    assert_says("docs/method.md", &claims);
+    assert_says("docs/findings/validation.md", &claims);
 }
 
 #[test]

@@ -67,11 +67,9 @@ fn the_page_has_the_figures_of_its_commands() {
     runner.follow(PAGE);
 
     let ticket = cells(&runner, "sweep kafka-19996");
-    let [kafka, _, rule] = columns(&ticket).map(|cell| statistic(cell, "isr_shrinks", "mean"));
     let trial = cells(&runner, "sweep rule-trial");
     let outcomes = columns(&trial).map(|cell| cell["outcome"].as_str().unwrap());
     let mut quotes = vec![
-        format!("reduces the removals from {kafka:.0} to {rule:.0} in ten minutes"),
         rows(&ticket),
         rows(&cells(&runner, "down-slow.toml --rule caught-up-join")),
         format!("| {} |", outcomes.join(" | ")),

@@ -1,9 +1,9 @@
 //! The pages agree with the program and with the stored runs.
 
 mod bugs;
+mod evidence;
 mod kafka_19996;
 mod links;
-mod method;
 mod onset;
 mod page;
 mod readme;

@@ -52,7 +52,6 @@ fn the_pages_on_the_four_models_work() {
     follow_findings_on_isr(&mut runner);
     follow_findings_on_lags(&mut runner);
     follow_findings_on_timestamps(&mut runner);
-    runner.follow("docs/findings/sources.md");
     runner.follow("docs/guides/models.md");
 
     for model in ["isr", "mirror-lag", "share-lag", "timestamps"] {

@@ -59,8 +59,9 @@ fn words_to_read(stop: &str) -> usize {
 #[test]
 fn the_tour_names_parts_that_exist_and_is_short() {
     let page = read("ARCHITECTURE.md");
-    let first_section = page.split("\n## ").nth(1).unwrap();
-    let stops: Vec<_> = first_section
+    let mut sections = page.split("\n## ");
+    let tour = sections.find(|text| text.starts_with("A tour")).unwrap();
+    let stops: Vec<_> = tour
         .lines()
         .filter(|line| line.starts_with(|c: char| c.is_ascii_digit()))
         .collect();

@@ -1,4 +1,4 @@
-//! Tests the checking of real runs with hand-written observations of two brokers.
+//! Tests the checking of real runs with invented observations of two brokers.
 //!
 //! Times are seconds, and broker 1 leads first. Most tests change a few fields of [`second_record_lost`].
 //! Negative keys belong to the warm-up.

@@ -1,4 +1,4 @@
-//! The simulator must keep predicting the harm of the runs with which it was corrected.
+//! The simulator must keep predicting the harm of the runs to which it is fitted.
 
 use isrlab_validation::compare::SEEDS;
 use itertools::Itertools;
