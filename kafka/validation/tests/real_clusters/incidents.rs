@@ -219,8 +219,8 @@ fn decompress(bytes: &[u8]) -> String {
     std::io::read_to_string(flate2::read::GzDecoder::new(bytes)).unwrap()
 }
 
-/// Returns the logs of an older run, if they are stored.
-fn older_logs(name: &str) -> Option<Logs> {
+/// Returns the logs of a run of `kafka-0.10` or `kafka-3.9`, if they are stored.
+fn converted_logs(name: &str) -> Option<Logs> {
     let all = decompress(include_bytes!(
         "../../../../reports/tests/logs/recorded.log.gz"
     ));
@@ -240,7 +240,7 @@ fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
         ..
     } in stored("kafka-0.10")
     {
-        let Some(logs) = older_logs(&name) else {
+        let Some(logs) = converted_logs(&name) else {
             continue;
         };
         let by_leader = logs
@@ -274,7 +274,7 @@ fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_foun
         ..
     } in stored("kafka-3.9")
     {
-        let logs = older_logs(&name).unwrap();
+        let logs = converted_logs(&name).unwrap();
         let mut leaders = BTreeSet::new();
         for (_, event) in recording.observed.events.unwrap() {
             if let RecordedEvent::Leader {
