@@ -114,7 +114,7 @@ described_enum! {
         "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
          next record or fetch ends the wait, so a request with acks=all can time out. Without this bug \
          the high watermark waits only for the ISR, as before KAFKA-4485.";
-    // Found with isrlab. docs/findings describes each, with the fix that the switch applies.
+    // Found with isrlab. docs/bugs describes each, with the fix that the switch applies.
     ForgottenProposal, "forgotten-proposal",
         "A leader reads metadata that it already knows, and stops waiting for a follower that it has proposed \
          for the ISR. The controller then adds that follower, and can elect it without the latest records (KRaft).";
@@ -185,7 +185,7 @@ described_enum! {
 }
 
 impl Defect {
-    /// The bugs for which `docs/findings` proposes a fix. [`Fix::All`] removes them.
+    /// The bugs for which `docs/bugs` proposes a fix. [`Fix::All`] removes them.
     pub const WITH_PROPOSED_FIX: [Defect; 18] = [
         Defect::Kafka14359,
         Defect::ForgottenProposal,
