@@ -8,6 +8,7 @@
 //! eligible leader replicas, which have left the ISR but may still be elected. A broker is given by its `broker.id`.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use isrlab_protocol::controller::ControllerOperation;
 use isrlab_protocol::{IsrProfile, ProduceError};
@@ -23,11 +24,15 @@ use isrlab_sim::summary::RunSummary;
 use super::kafka_errors::explain_produce_error;
 use crate::human::{capitalized, count, counted, duration, ms, time};
 use crate::run_log::{
-    ErrorBurst, Incident, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader, WriteOutage,
-    describe_outage,
+    BrokerEvent, ErrorBurst, Impact, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader,
+    WriteOutage, describe_outage,
 };
 
 const REASSIGNED: &str = "A reassignment changed the replicas.";
+
+/// An outage dates from the sending of its oldest record. A cause that hit this record on its way began up to this
+/// much later.
+const TRANSIT_NS: u64 = 100_000_000;
 
 /// Says why a broker gave up, without the final full stop; `None` for other changes.
 pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Option<String> {
@@ -64,7 +69,8 @@ pub struct LoggedRun<'a> {
 pub(super) struct Causes<'a> {
     pub run: LoggedRun<'a>,
     pub partitions: Vec<PartitionHistory>,
-    incidents: Vec<Incident>,
+    /// The episodes with an outage in order of time, by the partition's name. Each has the events of its incident.
+    outage_episodes: BTreeMap<String, Vec<(Impact, Rc<[BrokerEvent]>)>>,
     /// The occurrences of each fault, by its index.
     occurrences: Vec<Vec<Occurrence>>,
     /// The elections of each partition, in order of time.
@@ -102,11 +108,21 @@ impl<'a> Causes<'a> {
         let mut causes = Causes {
             run,
             partitions: run.log.partitions(run.summary),
-            incidents: run.log.incidents(run.spec, run.summary),
+            outage_episodes: BTreeMap::new(),
             occurrences: run.log.occurrences(run.spec.faults.len(), end),
             elections: vec![Vec::new(); count],
             broker_changes: BTreeMap::new(),
         };
+
+        for incident in run.log.incidents(run.spec, run.summary) {
+            let events: Rc<[BrokerEvent]> = incident.events.into();
+            for episode in incident.episodes {
+                if episode.impact.unavailable_ns > 0 {
+                    let own = causes.outage_episodes.entry(episode.partition).or_default();
+                    own.push((episode.impact, events.clone()));
+                }
+            }
+        }
 
         let mut elrs: Vec<&[i32]> = vec![&[]; count];
         for (at, change) in &run.log.changes {
@@ -383,35 +399,77 @@ impl<'a> Causes<'a> {
         }
     }
 
-    /// Explains the phase of an outage that begins at `at`: first its obstacle, then the episode's other reasons.
+    /// Returns the time of the step for a phase of an outage: its start, or the start of what hit its first record.
+    pub(crate) fn outage_time(&self, partition: PartitionIndex, phase: WriteOutage) -> u64 {
+        let latest = phase.until_ns.min(phase.from_ns + TRANSIT_NS);
+        let onsets = self.outage_reasons(latest, partition, phase).into_iter();
+        onsets.fold(phase.from_ns, |at, (onset, _)| at.max(onset))
+    }
+
+    /// Explains a phase of an outage: first its obstacle, then the episode's other reasons that had begun by `at`.
     pub(crate) fn of_outage(
         &self,
         at: u64,
         partition: PartitionIndex,
-        obstacle: Option<Unavailability>,
+        phase: WriteOutage,
     ) -> Vec<String> {
-        let mut sentences = match obstacle {
-            Some(obstacle) => self.of_obstacle(at, partition, obstacle),
+        let mut sentences = match phase.reason {
+            Some(obstacle) => self.of_obstacle(phase.from_ns, partition, obstacle),
             None => vec!["A record waits until it is both acknowledged and committed.".to_owned()],
         };
-
-        let name = self.run.log.layout.partitions[partition].to_string();
-        for incident in &self.incidents {
-            let episodes = incident.episodes.iter().filter(|episode| {
-                episode.impact.time.contains(&at)
-                    && episode.impact.unavailable_ns > 0
-                    && episode.partition == name
-            });
-            for reason in episodes.flat_map(|episode| &episode.impact.reasons) {
-                match reason {
-                    // Each obstacle has a step of its own.
-                    Reason::Obstacle(_) => {}
-                    Reason::DuringFault(name) => sentences.push(name_fault(name)),
-                    _ => sentences.push(capitalized(&reason.clause(&incident.events)) + "."),
-                }
-            }
-        }
+        let reasons = self.outage_reasons(at, partition, phase).into_iter();
+        sentences.extend(reasons.map(|(_, sentence)| sentence));
         sentences
+    }
+
+    /// Returns the onset and the sentence of each reason of the phase's episode that had begun by `at`.
+    fn outage_reasons(
+        &self,
+        at: u64,
+        partition: PartitionIndex,
+        phase: WriteOutage,
+    ) -> Vec<(u64, String)> {
+        let Some(episodes) = self
+            .outage_episodes
+            .get(&self.run.log.layout.partitions[partition].to_string())
+        else {
+            return Vec::new();
+        };
+        let begun = up_to(episodes, phase.from_ns, |(impact, _)| impact.time.start);
+        let Some((impact, events)) = begun
+            .last()
+            .filter(|(impact, _)| impact.time.contains(&phase.from_ns))
+        else {
+            return Vec::new();
+        };
+        let earlier_events: Vec<_> = events
+            .iter()
+            .copied()
+            .filter(|event| event.at_ns <= at)
+            .collect();
+
+        let explain = |reason: &Reason| match reason {
+            // Each obstacle has a step of its own.
+            Reason::Obstacle(_) => None,
+            Reason::DuringFault(name) => {
+                let index = self
+                    .run
+                    .spec
+                    .faults
+                    .iter()
+                    .position(|fault| fault.name == *name)?;
+                let occurrence = self.occurrences[index]
+                    .iter()
+                    .rfind(|occurrence| occurrence.start_ns() <= at)?;
+                (occurrence.end_ns() >= impact.time.start)
+                    .then(|| (occurrence.start_ns(), name_fault(name)))
+            }
+            _ => {
+                let onset = *impact.onset_ns_by_reason.get(reason)?;
+                (onset <= at).then(|| (onset, capitalized(&reason.clause(&earlier_events)) + "."))
+            }
+        };
+        impact.reasons.iter().filter_map(explain).collect()
     }
 
     /// Follows an obstacle back to the events that caused it.
@@ -503,18 +561,15 @@ impl<'a> Causes<'a> {
                 format!("Broker {} still acted as the leader.", stale.broker),
                 self.of_leader(stale.from_ns, partition),
             )
-        } else if let Some(&WriteOutage {
-            from_ns, reason, ..
-        }) = outage
-        {
+        } else if let Some(&phase) = outage {
             let name = &self.run.log.layout.partitions[partition];
-            let outage = describe_outage(reason);
+            let outage = describe_outage(phase.reason);
             because(
                 format!(
                     "Producers could not write to {name} from {} on: {outage}.",
-                    time(ms(from_ns))
+                    time(ms(phase.from_ns))
                 ),
-                self.of_outage(from_ns, partition, reason),
+                self.of_outage(at, partition, phase),
             )
         } else {
             self.of_replicas(at, partition)

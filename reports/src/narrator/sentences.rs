@@ -1018,10 +1018,11 @@ impl<'a> Narrator<'a> {
             ""
         };
         let text = format!("producers cannot write{acks}: {}", describe_outage(reason));
-        self.add(SimTime::from_nanos(from_ns), Background, text)
+        let at = causes.outage_time(partition, phase);
+        self.add(SimTime::from_nanos(at), Background, text)
             .tone(Tone::Bad)
             .origin(causes.leader(from_ns, partition))
-            .because(move || causes.of_outage(from_ns, partition, reason));
+            .because(move || causes.of_outage(at, partition, phase));
     }
 
     /// Adds steps for the errors that producers received. Bursts of the same error that are at most [`REPEAT_GAP`]

@@ -22,7 +22,7 @@ mod writes;
 pub use details::{Details, RunDetails};
 pub use downsampler::Downsampler;
 pub use episode::describe_outage;
-pub(crate) use episode::{Episode, Impact, Reason};
+pub(crate) use episode::{BrokerEvent, Episode, Impact, Reason};
 pub(crate) use facts::oversized_topics;
 pub(crate) use incidents::Incident;
 pub use log::{EVENTS_MAX, PartitionSample, RunLog, Window, WindowMessage};

@@ -76,16 +76,24 @@ struct Analysis {
 }
 
 impl Analysis {
-    fn add(&mut self, reason: Reason, ns: u64) {
+    /// Attributes `ns` of the outage to `reason`, which began to delay records at `onset_ns`.
+    fn add(&mut self, reason: Reason, ns: u64, onset_ns: Option<u64>) {
+        self.impact.note_onset(&reason, onset_ns.filter(|_| ns > 0));
         match self.covered_ns.iter_mut().find(|(own, _)| *own == reason) {
             Some((_, total_ns)) => *total_ns += ns,
             None => self.covered_ns.push((reason, ns)),
         }
     }
 
+    /// Attributes all of `periods` to `reason`.
+    fn cover(&mut self, reason: Reason, periods: &Periods) {
+        let onset_ns = periods.iter().next().map(|first| first.start);
+        self.add(reason, periods.total_ns(), onset_ns);
+    }
+
     /// Attributes the unexplained parts of `periods` to `reason`. Later rules can still explain the same time.
     fn share(&mut self, reason: Reason, periods: &Periods) {
-        self.add(reason, self.rest.intersection(periods).total_ns());
+        self.cover(reason, &self.rest.intersection(periods));
     }
 
     /// Attributes the unexplained parts of `periods` to `reason`, and marks them as explained for later rules.
@@ -589,7 +597,7 @@ fn old_leader(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
         let period = elected_at..until.min(replaced_at);
         let stale_ns = analysis.rest.within(&period).total_ns();
         if analysis.is_notable(stale_ns) && !analysis.is_most(failed_ns) {
-            analysis.add(Reason::OldLeader(old), failed_ns);
+            analysis.add(Reason::OldLeader(old), failed_ns, Some(elected_at));
         }
         analysis.take(Reason::OldLeader(old), &period.into());
     }
@@ -651,7 +659,7 @@ fn exhausted_limit(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
     // Check the record size first. A follower that cannot fetch an oversized record requests the same bytes again and
     // again, so a full connection is only a symptom.
     if facts.run.oversized_topics.contains(facts.topic()) {
-        return analysis.add(Reason::RecordTooLarge, analysis.rest.total_ns());
+        return analysis.cover(Reason::RecordTooLarge, &analysis.rest.clone());
     }
 
     let (_, leader) = facts.history.leadership_at(analysis.impact.time.end);
@@ -665,7 +673,8 @@ fn exhausted_limit(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             disk @ Resource::Disk(_) => format!("{disk} was saturated"),
             other => format!("{other} was full"),
         };
-        analysis.add(Reason::Full(state), ns);
+        let onset_ns = usage.first_full.map(|at| at.as_nanos());
+        analysis.add(Reason::Full(state), ns, onset_ns);
     }
 }
 
@@ -697,7 +706,11 @@ fn slow_followers(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             .rev()
             .filter(|(at, _)| late.contains(at));
         for &(at, id) in removals.unique_by(|&&(_, id)| id) {
-            analysis.add(Reason::SlowFollower(id), at - period.start);
+            analysis.add(
+                Reason::SlowFollower(id),
+                at - period.start,
+                Some(period.start),
+            );
         }
     }
 }
@@ -787,10 +800,7 @@ fn slow_disk(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
             } else {
                 Reason::SlowFollowerDisk(id)
             };
-            analysis.add(
-                reason,
-                unexplained.intersection(&periods_of(own)).total_ns(),
-            );
+            analysis.cover(reason, &unexplained.intersection(&periods_of(own)));
         }
     }
 }

@@ -56,6 +56,8 @@ pub(crate) struct Impact {
     pub reasons: Vec<Reason>,
     /// The time that records waited for each reason. Of several outages, the longest time counts.
     pub(super) wait_ns_by_reason: BTreeMap<Reason, u64>,
+    /// The time at which each reason began to delay records. A reason that only describes the result has none.
+    pub onset_ns_by_reason: BTreeMap<Reason, u64>,
     /// Failed attempts to send a batch, by Kafka's name for the error.
     pub errors: BTreeMap<&'static str, u64>,
     /// The number of lost acknowledged records, by the name of the cause.
@@ -89,6 +91,9 @@ impl Impact {
             let longest = self.wait_ns_by_reason.entry(reason.clone()).or_default();
             *longest = ns.max(*longest);
         }
+        for (reason, &ns) in &other.onset_ns_by_reason {
+            self.note_onset(reason, Some(ns));
+        }
 
         for (name, count) in &other.errors {
             *self.errors.entry(name).or_default() += count;
@@ -103,6 +108,17 @@ impl Impact {
     pub(super) fn add_reason(&mut self, reason: Reason) {
         if !self.reasons.contains(&reason) {
             self.reasons.push(reason);
+        }
+    }
+
+    /// Records that `reason` delayed records at this time. The earliest time stays.
+    pub(super) fn note_onset(&mut self, reason: &Reason, at_ns: Option<u64>) {
+        if let Some(at_ns) = at_ns {
+            let earliest = self
+                .onset_ns_by_reason
+                .entry(reason.clone())
+                .or_insert(at_ns);
+            *earliest = at_ns.min(*earliest);
         }
     }
 
