@@ -3,26 +3,31 @@
 //! The page asks the server for whole runs and for clips. A *clip* is a part of a run that is simulated again in
 //! more detail. An exported site does both in the browser, with a WebAssembly build of the simulator.
 
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use isrlab_playground::{
-    Backend, DEFAULT_SCENARIO, OpeningScenario, WORKER, page, percent_done, respond,
+    Backend, DEFAULT_SCENARIO, OpeningScenario, WORKER, page, percent_done, respond_for,
 };
-use isrlab_runner::folder::{AtomicFile, Comment, OutputKind, stamped};
+use isrlab_runner::folder::{AtomicFile, Comment, Original, OutputKind, stamped};
 use isrlab_runner::{Control, ExitCode, PlanProgress, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::args::Overwrite;
 use crate::http::{self, HttpRequest, Loopback, StatusCode};
 use crate::output::{self, Error};
-use crate::paths::check_file;
+use crate::paths::{as_folder, check_file};
 use crate::scenario::{ScenarioArgs, apply, print_notes};
 
 /// Limits the memory for the body of a request, which includes the text of a scenario.
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The length of the random part of the address, in hexadecimal digits.
+const SECRET_DIGITS: usize = 32;
+/// The response to a request with another secret than this process printed.
+const OLD_ADDRESS: &str = r#"{"problem": "This address is from an earlier isrlab play. Running the scenario needs the newly printed address.", "needs_address": true}"#;
 /// The page of an exported site.
 const INDEX: &str = "index.html";
 /// The file name of the simulator's WebAssembly build.
@@ -32,7 +37,7 @@ const NOTICES: &str = "isrlab-licenses.txt";
 
 #[derive(Debug, clap::Args)]
 #[command(
-    mut_arg("scenario", |arg| arg.required(false).help("Name of a built-in scenario, or a scenario file [default: three healthy brokers]")),
+    mut_arg("scenario", |arg| arg.required(false).help("Name of a built-in scenario, a scenario file, or a folder of results [default: three healthy brokers]")),
 )]
 pub(crate) struct PlayArgs {
     #[command(flatten)]
@@ -53,14 +58,33 @@ pub(crate) struct PlayArgs {
 
 /// Builds the page for the scenario, and serves or exports it.
 pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
-    let input = args.input.with_seed_as_key();
-    let scenario = match input.scenario {
-        Some(_) => input.load(ByDefault::Compared)?,
-        None => apply(
+    let mut input = args.input.with_seed_as_key();
+    let folder = input.scenario.as_deref().and_then(as_folder);
+    let shows_all_profiles = !input.profile.is_empty() || folder.is_some();
+    let scenario = if let Some(folder) = folder {
+        let (_, plan) = Original::open(folder)?;
+        // The plan's seed and profiles stand for options, which those of this command replace.
+        if plan.seeds.first != plan.scenario.seed() {
+            input
+                .set
+                .insert(0, ("seed".to_owned(), plan.seeds.first.to_string()));
+        }
+        if input.profile.is_empty() {
+            input.profile.extend(
+                plan.profiles
+                    .iter()
+                    .map(|profile| profile.name().to_owned()),
+            );
+        }
+        apply(plan.scenario, &input, ByDefault::Compared)?
+    } else if input.scenario.is_some() {
+        input.load(ByDefault::Compared)?
+    } else {
+        apply(
             Scenario::parse(DEFAULT_SCENARIO, "mine")?,
             &input,
             ByDefault::Compared,
-        )?,
+        )?
     };
 
     print_notes(&scenario, &[]);
@@ -70,18 +94,21 @@ pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
         );
     }
 
-    let shows_all_profiles = !input.profile.is_empty();
     let start = OpeningScenario::of(&scenario, shows_all_profiles)?;
+    for note in &start.notes {
+        output::note(&format!("note: {note}"));
+    }
     Ok(match &args.export {
         Some(folder) => export(folder, args, &page(Backend::Wasm, &start)),
-        None => serve(args.port, page(Backend::Server, &start)),
+        None => serve(args.port, start),
     }?)
 }
 
 /// Serves the page on the loopback address until Ctrl-C.
 ///
-/// Other web sites in the same browser must not reach the server. So the URL has a random path.
-fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
+/// Other web sites in the same browser and other users of the machine must not reach the server. So the URL has a
+/// random path. Other such paths get a page without a scenario, which shows the one in an old link and runs nothing.
+fn serve(port: u16, start: OpeningScenario) -> Result<ExitCode, RunError> {
     let cannot_listen = |error| {
         RunError::refused(format!(
             "cannot listen on port {port}: {error}; choose another one with --port"
@@ -92,45 +119,90 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
 
     // The standard library takes the keys of its hashers from the operating system's randomness.
     let random = || RandomState::new().hash_one(0);
-    let root = format!("/{:016x}{:016x}/", random(), random());
+    let secret = format!("{:016x}{:016x}", random(), random());
     output::result(
-        &format!("The playground is at http://{address}{root}\n"),
+        &format!("The playground is at http://{address}/{secret}/\n"),
         ExitCode::Held,
     );
     output::note("Press Ctrl-C to stop.");
 
-    // Clips have their own slot, so that they never stop the run of a scenario.
-    let runs = RunSlot::default();
-    let clips = RunSlot::default();
+    let own_page = page(Backend::Server, &start);
+    let empty_page = page(Backend::Server, &OpeningScenario::default());
+    let tabs = Tabs::default();
     let handler = move |HttpRequest { method, path, body }| {
-        let json = match (method.as_str(), path.strip_prefix(&root)) {
-            ("GET", Some("")) => {
-                return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone());
-            }
-            ("POST", Some("request")) => {
-                clips.stop_current();
-                runs.respond(&String::from_utf8_lossy(&body))
-            }
-            ("POST", Some("clip")) => clips.respond(&String::from_utf8_lossy(&body)),
-            ("POST", Some("progress")) => runs.percent_done.load(Ordering::Relaxed).to_string(),
-            ("POST", Some("stop")) => {
-                runs.stop_current();
-                clips.stop_current();
-                "{}".to_owned()
-            }
-            _ => {
-                return http::response(
-                    StatusCode::NOT_FOUND,
-                    "text/plain",
-                    "Use the URL that isrlab play printed.\n",
-                );
-            }
+        let html = |page: &String| {
+            http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone())
         };
-        http::response(StatusCode::OK, "application/json", json)
+        let json = |status, text: String| http::response(status, "application/json", text);
+        let not_found = || {
+            let help = "Use the URL that isrlab play printed.\n";
+            http::response(StatusCode::NOT_FOUND, "text/plain", help)
+        };
+
+        // A path is /SECRET/, /SECRET/ACTION or /SECRET/ACTION/TAB.
+        let parts = path[1..].split_once('/');
+        let Some((given, rest)) = parts.filter(|(given, _)| given.len() == SECRET_DIGITS) else {
+            return not_found();
+        };
+        let (action, tab) = rest.split_once('/').unwrap_or((rest, ""));
+        match (method.as_str(), rest) {
+            ("GET", "") if given == secret => html(&own_page),
+            ("GET", "") => html(&empty_page),
+            ("POST", _) if given == secret => {
+                let response =
+                    tabs.get(tab)
+                        .handle(action, &start, &String::from_utf8_lossy(&body));
+                response.map_or_else(not_found, |text| json(StatusCode::OK, text))
+            }
+            ("POST", _) => json(StatusCode::FORBIDDEN, OLD_ADDRESS.to_owned()),
+            _ => not_found(),
+        }
     };
 
     http::serve(listener, REQUEST_BYTES_MAX, handler).map_err(cannot_listen)?;
     Ok(ExitCode::Held)
+}
+
+/// The browser tabs that have a request in progress, by the id that each has chosen.
+#[derive(Default)]
+struct Tabs(Mutex<BTreeMap<String, Weak<Tab>>>);
+
+impl Tabs {
+    fn get(&self, id: &str) -> Arc<Tab> {
+        let mut tabs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        tabs.retain(|_, tab| tab.strong_count() > 0);
+        let tab: Arc<Tab> = tabs.get(id).and_then(Weak::upgrade).unwrap_or_default();
+        tabs.insert(id.to_owned(), Arc::downgrade(&tab));
+        tab
+    }
+}
+
+/// The simulations of one browser tab. Clips have their own slot, so that they never stop the run of a scenario.
+#[derive(Default)]
+struct Tab {
+    runs: RunSlot,
+    clips: RunSlot,
+}
+
+impl Tab {
+    /// Returns the JSON response to an action of `web/backend.js`; `None` if there is no such action.
+    fn handle(&self, action: &str, start: &OpeningScenario, request: &str) -> Option<String> {
+        Some(match action {
+            "ask" => RunSlot::default().respond(start, request),
+            "request" => {
+                self.clips.stop_current();
+                self.runs.respond(start, request)
+            }
+            "clip" => self.clips.respond(start, request),
+            "progress" => self.runs.percent_done.load(Ordering::Relaxed).to_string(),
+            "stop" => {
+                self.runs.stop_current();
+                self.clips.stop_current();
+                "{}".to_owned()
+            }
+            _ => return None,
+        })
+    }
 }
 
 /// Keeps one simulation running at a time: a new request stops the previous one.
@@ -156,12 +228,13 @@ impl RunSlot {
     }
 
     /// Stops the current run, and handles a JSON request of the page.
-    fn respond(&self, request: &str) -> String {
+    fn respond(&self, start: &OpeningScenario, request: &str) -> String {
         let progress = &|progress: &PlanProgress| {
             self.percent_done
                 .store(percent_done(progress), Ordering::Relaxed)
         };
-        respond(
+        respond_for(
+            start,
             request,
             isrlab_runner::cores(),
             Control {

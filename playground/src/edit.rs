@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_scenarios::Scenario;
-use isrlab_scenarios::file::{Fault, FaultKind};
+use isrlab_scenarios::file::{Duration, Fault, FaultKind};
 use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
@@ -18,26 +18,41 @@ use crate::{Error, ms};
 pub(crate) const SETTING_TABLES: [&str; 4] =
     ["[settings]", "[[producer]]", "[[consumer]]", "[[topic]]"];
 
+/// The time that a run gets after a new fault that starts beyond its end. A broker that the page kills recovers in it.
+const TIME_AFTER_LATE_FAULT: SimDuration = SimDuration::from_secs(60);
+
 /// A change to a scenario. A `value` is TOML or an unquoted string; the empty string removes the key.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Edit {
-    /// Adds a fault. A number is appended to its name if the name is taken.
+    /// Adds a fault. A number is appended to its name if the name is taken. The run is lengthened if it ends too early.
     AddFault { fault: Box<Fault> },
-    /// Removes a fault. `index` counts the scenario's faults from 0, in the order of the text.
-    RemoveFault { index: usize },
-    /// Sets one key of the fault with this `index`.
-    SetFaultKey {
-        index: usize,
+    /// Removes a fault, and the expectations whose `given` names it.
+    RemoveFault { name: String },
+    /// Sets the start or the length of a fault.
+    SetFaultTime {
+        name: String,
         key: String,
         value: String,
     },
+    /// Moves the start of a fault by `by_ms`, unless it would leave the run.
+    MoveFault { name: String, by_ms: i32 },
     /// Changes every table with the header `table`, or adds one.
     SetSetting {
         table: String,
         key: String,
         value: String,
     },
+}
+
+/// The result of an [`Edit`].
+#[derive(Default, Serialize)]
+pub(crate) struct Edited {
+    text: String,
+    /// The name of the new fault.
+    added: Option<String>,
+    /// Tells the user what else had to change.
+    notice: Option<String>,
 }
 
 /// The parts of a scenario that the page shows in its controls.
@@ -88,12 +103,7 @@ impl FaultTiming {
     fn of(table: &dyn TableLike) -> Self {
         let values = values(table);
         let text = |key| values.get(key).map_or("", String::as_str);
-        let millis = |key| {
-            text(key)
-                .parse::<SimDuration>()
-                .ok()
-                .map(|duration| ms(duration.as_nanos()))
-        };
+        let millis = |key| time(table, key).map(|duration| ms(duration.as_nanos()));
 
         let kind = FaultKind::all()
             .iter()
@@ -132,25 +142,65 @@ pub(crate) fn without_expectations(scenario: &Scenario) -> Result<String, Error>
 }
 
 impl Edit {
-    /// Returns the edited text.
-    pub(crate) fn apply(self, text: &str) -> Result<String, Error> {
+    /// Edits the text, which must be TOML but need not be a valid scenario.
+    pub(crate) fn apply(self, text: &str) -> Result<Edited, Error> {
         let document: &mut DocumentMut = &mut text.parse()?;
+        let mut edited = Edited::default();
         match self {
-            Edit::AddFault { fault } => add_fault(document, *fault),
-            Edit::RemoveFault { index } => remove_fault(document, index)?,
-            Edit::SetFaultKey { index, key, value } => {
-                let fault = tables(document, "fault").into_iter().nth(index);
-                set(fault.ok_or(Error::NoSuchFault)?, &key, &value);
+            Edit::AddFault { fault } => {
+                edited.notice = lengthen_run(document, fault.at.0);
+                edited.added = Some(add_fault(document, *fault));
             }
+            Edit::RemoveFault { name } => edited.notice = remove_fault(document, &name),
+            Edit::SetFaultTime { name, key, value } => {
+                if !value.is_empty() && value.parse::<SimDuration>().is_err() {
+                    return Err(Error::NotATime(value));
+                }
+                set(fault_named(document, name)?, &key, &value);
+            }
+            Edit::MoveFault { name, by_ms } => move_fault(document, name, by_ms)?,
             Edit::SetSetting { table, key, value } => set_setting(document, &table, &key, &value),
         }
-        Ok(document.to_string())
+        edited.text = document.to_string();
+        Ok(edited)
     }
 }
 
-fn add_fault(document: &mut DocumentMut, mut fault: Fault) {
+/// Returns the `compare` key of a text as TOML without its layout; `None` if the text lacks it, or is not TOML.
+pub(crate) fn compare_of(text: &str) -> Option<String> {
+    let document: DocumentMut = text.parse().ok()?;
+    let value = document.get("compare")?.as_value()?;
+    let names = value
+        .as_array()
+        .map_or(vec![value], |array| array.iter().collect());
+    Some(names.into_iter().filter_map(Value::as_str).join(" "))
+}
+
+fn string<'a>(table: &'a dyn TableLike, key: &str) -> &'a str {
+    table.get(key).and_then(Item::as_str).unwrap_or_default()
+}
+
+fn time(table: &dyn TableLike, key: &str) -> Option<SimDuration> {
+    values(table).get(key)?.parse().ok()
+}
+
+fn set_time(table: &mut dyn TableLike, key: &str, time: SimDuration) {
+    let value = Duration::<true>(time).serialize(ValueSerializer::new());
+    set(table, key, &value.expect("a time is a string").to_string());
+}
+
+fn fault_named(document: &mut DocumentMut, name: String) -> Result<&mut dyn TableLike, Error> {
+    let mut faults = tables(document, "fault").into_iter();
+    let fault = faults.find(|fault| string(*fault, "name") == name);
+    fault.ok_or(Error::NoSuchFault(name))
+}
+
+/// Returns the name that the fault got.
+fn add_fault(document: &mut DocumentMut, mut fault: Fault) -> String {
     let existing = tables(document, "fault").into_iter();
-    let taken_names: Vec<_> = existing.map(|table| FaultTiming::of(table).name).collect();
+    let taken_names: Vec<_> = existing
+        .map(|table| string(table, "name").to_owned())
+        .collect();
     let stem = fault.name.clone();
     let mut number = 1;
     while taken_names.contains(&fault.name) {
@@ -162,19 +212,66 @@ fn add_fault(document: &mut DocumentMut, mut fault: Fault) {
         .serialize(ValueSerializer::new())
         .expect("a fault is a table");
     push_table(document, "fault", table);
+    fault.name
 }
 
-fn remove_fault(document: &mut DocumentMut, index: usize) -> Result<(), Error> {
-    match document.get_mut("fault") {
-        Some(Item::ArrayOfTables(faults)) if index < faults.len() => {
-            faults.remove(index);
-        }
-        Some(Item::Value(Value::Array(faults))) if index < faults.len() => {
-            faults.remove(index);
-        }
-        _ => return Err(Error::NoSuchFault),
+/// Makes room for a fault at `start`, because no fault starts after the load has ended. Returns a notice if it did.
+fn lengthen_run(document: &mut DocumentMut, start: SimDuration) -> Option<String> {
+    let old = time(document.as_table(), "duration").filter(|&end| end <= start)?;
+    let new = SimDuration::from_secs(start.as_millis().div_ceil(1000)) + TIME_AFTER_LATE_FAULT;
+    set_time(document.as_table_mut(), "duration", new);
+    Some(format!(
+        "The load ended at {old}, before this fault. So duration is now {new}."
+    ))
+}
+
+fn move_fault(document: &mut DocumentMut, name: String, by_ms: i32) -> Result<(), Error> {
+    let end = time(document.as_table(), "duration");
+    let fault = fault_named(document, name)?;
+    let old_ns = time(fault, "at").unwrap_or_default().as_nanos();
+    let new = SimDuration::from_nanos(old_ns.saturating_add_signed(i64::from(by_ms) * 1_000_000));
+    if by_ms < 0 || end.is_none_or(|end| new < end) {
+        set_time(fault, "at", new);
     }
     Ok(())
+}
+
+/// Returns a notice if expectations were removed too.
+fn remove_fault(document: &mut DocumentMut, name: &str) -> Option<String> {
+    remove_tables(document, "fault", |fault| string(fault, "name") == name);
+
+    let reference = format!("fault(\"{name}\")");
+    let mut sentences = Vec::new();
+    remove_tables(document, "expect", |expectation| {
+        let needs_fault = string(expectation, "given").contains(&reference);
+        if needs_fault {
+            sentences.push(format!("\"{}\"", string(expectation, "that")));
+        }
+        needs_fault
+    });
+    (!sentences.is_empty()).then(|| {
+        let removed = sentences.join(", ");
+        format!("The expectations that need this fault were deleted with it: {removed}. Undo restores them.")
+    })
+}
+
+/// Removes the tables that `is_removed` selects from the array under a top-level key.
+fn remove_tables(
+    document: &mut DocumentMut,
+    name: &str,
+    mut is_removed: impl FnMut(&dyn TableLike) -> bool,
+) {
+    match document.get_mut(name) {
+        Some(Item::ArrayOfTables(tables)) => tables.retain(|table| !is_removed(table)),
+        Some(Item::Value(Value::Array(array))) => {
+            array.retain(|value| {
+                !value
+                    .as_inline_table()
+                    .is_some_and(|table| is_removed(table))
+            });
+        }
+        _ => {}
+    }
 }
 
 /// Sets `key` in every table with this `header`. Adds a table if there is none.
@@ -312,6 +409,7 @@ restart.after = "1m"
             .unwrap()
             .apply(text)
             .unwrap()
+            .text
     }
 
     fn outline(text: &str) -> serde_json::Value {
@@ -340,17 +438,20 @@ restart.after = "1m"
 
     #[test]
     fn changing_a_value_keeps_everything_else() {
-        let set = |index: usize, key: &str, value: &str| {
+        let set = |name: &str, key: &str, value: &str| {
             edited(
                 TEXT,
-                json!({ "type": "set_fault_key", "index": index, "key": key, "value": value }),
+                json!({ "type": "set_fault_time", "name": name, "key": key, "value": value }),
             )
         };
-        assert_eq!(set(0, "for", "20s"), TEXT.replace("'60s'", "\"20s\""));
-        assert_eq!(set(0, "at", "2s"), TEXT.replace("'1.5s'", "\"2s\""));
-        assert_eq!(set(1, "restart.after", "5s"), TEXT.replace("1m", "5s"));
+        assert_eq!(set("gc", "for", "20s"), TEXT.replace("'60s'", "\"20s\""));
+        assert_eq!(set("gc", "at", "2s"), TEXT.replace("'1.5s'", "\"2s\""));
         assert_eq!(
-            set(1, "restart.after", ""),
+            set("crash", "restart.after", "5s"),
+            TEXT.replace("1m", "5s")
+        );
+        assert_eq!(
+            set("crash", "restart.after", ""),
             TEXT.replace("restart.after = \"1m\"\n", "")
         );
     }
@@ -363,13 +464,33 @@ restart.after = "1m"
         let table = "[[fault]]\nname = \"gc-2\"\nkind = \"pause\"\nat = \"3s\"\nbroker = 1\nfor = \"20s\"\n";
         assert_eq!(text, format!("{TEXT}\n{table}"));
         assert_eq!(
-            edited(&text, json!({ "type": "remove_fault", "index": 2 })),
+            edited(&text, json!({ "type": "remove_fault", "name": "gc-2" })),
             TEXT
         );
-        assert!(matches!(
-            Edit::RemoveFault { index: 2 }.apply(TEXT),
-            Err(Error::NoSuchFault)
-        ));
+    }
+
+    #[test]
+    fn a_fault_moves_only_within_the_run() {
+        let moved = |by_ms: i32| {
+            let edit = json!({ "type": "move_fault", "name": "gc", "by_ms": by_ms });
+            outline(&edited(&format!("duration = '3s'\n{TEXT}"), edit))["faults"][0]["at"].take()
+        };
+        assert_eq!([-2000, 1000, 2000].map(moved), [0.0, 2500.0, 1500.0]);
+    }
+
+    #[test]
+    fn a_fault_takes_only_its_own_expectations_along() {
+        let kept = "[[expect]]\nthat = 'b'\ngiven = 'fault(\"gc-2\")'\n";
+        let text = format!("{TEXT}[[expect]]\nthat = 'a'\ngiven = 'fault(\"gc\")'\n{kept}");
+        let edited = Edit::RemoveFault { name: "gc".into() }
+            .apply(&text)
+            .unwrap();
+        assert!(
+            edited.text.ends_with(&format!("\"1m\"\n{kept}")),
+            "{}",
+            edited.text
+        );
+        assert!(edited.notice.unwrap().contains("\"a\""));
     }
 
     #[test]
@@ -379,7 +500,7 @@ restart.after = "1m"
             "fault = [{ name = 'a', at = '1s' }]",
             json!({ "type": "add_fault", "fault": fault }),
         );
-        let text = edited(&text, json!({ "type": "remove_fault", "index": 0 }));
+        let text = edited(&text, json!({ "type": "remove_fault", "name": "a" }));
         let faults =
             json!([{ "name": "b", "at": 2000.0, "length": null, "length_key": "restart.after" }]);
         assert_eq!(outline(&text)["faults"], faults);

@@ -19,6 +19,8 @@ mod edit;
 mod frames;
 mod page;
 mod playback;
+mod profiles;
+mod source;
 #[cfg(target_family = "wasm")]
 pub mod wasm;
 
@@ -31,16 +33,20 @@ use isrlab_protocol::Profile;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Drawing, Extent};
 use isrlab_reports::human::ms;
+use isrlab_reports::narrator::first_difference;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
-use isrlab_runner::{Control, Plan, PlanProgress, PlanResults, RunError, Sampling, parallel};
+use isrlab_runner::{
+    Control, Plan, PlanProgress, PlanResults, RunError, Sampling, options, parallel,
+};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::summary::MetricId;
-use itertools::Itertools;
 pub use page::{Backend, OpeningScenario, WORKER, page};
 use playback::Playback;
+use profiles::Choice;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use source::Source;
 
 /// The text of the scenario that the page opens by default.
 pub const DEFAULT_SCENARIO: &str = include_str!("../web/start.toml");
@@ -61,7 +67,7 @@ const SLIDER_ZOOM: f64 = 1.09;
 /// A range of time that covers any run.
 const WHOLE_RUN: Extent = (0.0, f64::MAX);
 
-/// A request of the page. `text` is always the TOML of the scenario.
+/// A request of the page.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
 enum Request {
@@ -69,27 +75,27 @@ enum Request {
     Options,
     /// Loads a scenario of the library, or the default scenario if `name` is empty.
     Open { name: String },
-    /// Applies an edit, and returns the new text.
+    /// Applies an edit, and returns an [`edit::Edited`].
     Edit {
-        text: String,
+        #[serde(flatten)]
+        source: Source,
         edit: Edit,
-        /// The name of the built-in scenario, if this is its first edit.
-        built_in: Option<String>,
     },
     /// Simulates the scenario, and returns a [`RunResponse`].
     Run {
-        text: String,
-        name: String,
-        /// The name of a built-in scenario that the user chose and has not edited. That scenario replaces `text`.
-        built_in: Option<String>,
-        /// If empty, the first and the last built-in profile of the scenario are run, and its own rules.
+        #[serde(flatten)]
+        source: Source,
+        /// The profiles that the user chose. If empty, the scenario decides.
         profiles: Vec<String>,
+        /// The text of the previous run, if the user has changed it since.
+        previous_text: Option<String>,
         #[serde(default)]
         view: View,
     },
     /// Simulates a part of one run again, and returns its frames and messages.
     Clip {
-        text: String,
+        #[serde(flatten)]
+        source: Source,
         profile: String,
         clip: Clip,
     },
@@ -136,6 +142,11 @@ struct RunResponse {
     results_differ: bool,
     /// The run under each profile.
     playbacks: Vec<Playback>,
+    /// The first difference between the first run and each other run, in words.
+    differences: Vec<String>,
+    choice: Choice,
+    /// The command that repeats the runs, once the text is saved.
+    command: String,
     outline: Outline,
 }
 
@@ -152,10 +163,12 @@ enum Error {
     Json(#[from] serde_json::Error),
     #[error("the library has no scenario {0:?}")]
     NoSuchScenario(String),
-    #[error("unknown profile {0:?}")]
-    NoSuchProfile(String),
-    #[error("the scenario no longer has this fault")]
-    NoSuchFault,
+    #[error(transparent)]
+    Profile(#[from] isrlab_scenarios::ProfileError),
+    #[error("the text has no fault {0:?}")]
+    NoSuchFault(String),
+    #[error("{0:?} is not a time; accepted: a number with a unit, such as 30s or 1500ms")]
+    NotATime(String),
     #[error("The run was stopped.")]
     Stopped,
     #[error(transparent)]
@@ -171,7 +184,17 @@ enum Error {
 /// The response to a failed request is `{"problem": MESSAGE}`. `threads` is passed on to the runner,
 /// and must be 1 in a browser. `control` stops a run and receives its progress.
 pub fn respond(request: &str, threads: usize, control: Control<'_>) -> String {
-    try_respond(request, threads, control)
+    respond_for(&OpeningScenario::default(), request, threads, control)
+}
+
+/// Like [`respond`], for a page that opened with `opening`. That scenario keeps its input files when it is edited.
+pub fn respond_for(
+    opening: &OpeningScenario,
+    request: &str,
+    threads: usize,
+    control: Control<'_>,
+) -> String {
+    try_respond(opening, request, threads, control)
         .unwrap_or_else(|error| json!({ "problem": error.to_string() }).to_string())
 }
 
@@ -180,7 +203,12 @@ pub fn percent_done(progress: &PlanProgress) -> u32 {
     (100.0 * progress.virtual_ns_done as f64 / progress.virtual_ns.max(1) as f64) as u32
 }
 
-fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<String, Error> {
+fn try_respond(
+    opening: &OpeningScenario,
+    request: &str,
+    threads: usize,
+    control: Control<'_>,
+) -> Result<String, Error> {
     let response = match serde_json::from_str(request)? {
         Request::Options => menu_options(),
         Request::Open { name } if name.is_empty() => json!({ "text": DEFAULT_SCENARIO }),
@@ -191,45 +219,42 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
                 .ok_or(Error::NoSuchScenario(name))?;
             json!({ "text": entry.text })
         }
-        Request::Edit {
-            mut text,
-            edit,
-            built_in,
-        } => {
-            if let Some(name) = built_in {
-                text = edit::without_expectations(&Scenario::from_library(&name)?)?;
-            }
-            json!({ "text": edit.apply(&text)? })
-        }
+        Request::Edit { source, edit } => json!(edit.apply(&source.editable_text()?)?),
 
         // These responses can be large, so they are not built as trees first.
         Request::Clip {
-            text,
+            source,
             profile,
             clip,
         } => {
-            let scenario = Scenario::parse(&text, "mine.toml")?;
-            scenario.check_formula_names()?;
-            let profile = profile_of(&scenario, &profile)?;
-            let frames = clip.record(scenario.cluster_spec(&profile)?, scenario.seed(), control)?;
-            return Ok(serde_json::to_string(&frames)?);
+            let scenario = source.load(opening)?;
+            let spec = scenario.cluster_spec(&scenario.profile(&profile)?)?;
+            return Ok(serde_json::to_string(&clip.record(
+                spec,
+                scenario.seed(),
+                control,
+            )?)?);
         }
         Request::Run {
-            text,
-            name,
-            built_in,
+            source,
             profiles,
+            previous_text,
             view,
         } => {
-            // The text may come from a shared link. An origin without a folder keeps it from reading files.
-            let origin = format!("{}.toml", name.replace(['/', '\\', ':'], "-"));
-            let (scenario, reference) = match built_in {
-                Some(name) => (Scenario::from_library(&name)?, name),
-                None => (Scenario::parse(&text, &origin)?, origin),
-            };
-            scenario.check_formula_names()?;
-            let response = run_scenario(scenario, &reference, &profiles, &view, threads, control)?;
-            return Ok(serde_json::to_string(&response)?);
+            let response = source.load(opening).and_then(|scenario| {
+                let choice = Choice::new(profiles, &scenario, previous_text.as_deref());
+                let mut plan = Plan::replay(limit_samples(scenario)?, &source.reference());
+                plan.profiles = choice.profiles(&plan.scenario);
+                plan.threads = threads;
+                run_plan(plan, choice, source.command(opening), &view, control)
+            });
+            match response {
+                Ok(response) => return Ok(serde_json::to_string(&response)?),
+                // With the outline, the page's controls follow the text and can correct it.
+                Err(error) => {
+                    json!({ "problem": error.to_string(), "outline": Outline::of(&source.text).ok() })
+                }
+            }
         }
     };
     Ok(response.to_string())
@@ -245,36 +270,21 @@ fn menu_options() -> serde_json::Value {
         (group, titles.into_iter().collect::<Vec<_>>())
     });
     json!({
+        "default_title": Scenario::parse(DEFAULT_SCENARIO, "").ok().as_ref().map(Scenario::title),
         "scenarios": groups.into_iter().collect::<Vec<_>>(),
         "profiles": Profile::all().map(|profile| profile.base_name()).collect::<Vec<_>>(),
         "settings": SETTING_TABLES.map(|header| (header, keys_of(header))),
     })
 }
 
-fn profile_of(scenario: &Scenario, name: &str) -> Result<Profile, Error> {
-    let profile = scenario.profile(name);
-    profile.map_err(|_| Error::NoSuchProfile(name.to_owned()))
-}
-
-/// Handles [`Request::Run`]. `reference` is the scenario's name or path on a command line.
-fn run_scenario(
-    scenario: Scenario,
-    reference: &str,
-    profiles: &[String],
+/// Handles [`Request::Run`]. `command` replays the scenario, and still lacks the profiles.
+fn run_plan(
+    plan: Plan,
+    choice: Choice,
+    command: String,
     view: &View,
-    threads: usize,
     control: Control<'_>,
 ) -> Result<RunResponse, Error> {
-    let mut plan = Plan::replay(limit_samples(scenario)?, reference);
-    if profiles.is_empty() {
-        keep_default_profiles(&mut plan.profiles);
-    } else {
-        let names = profiles.iter().take(PROFILES_MAX);
-        plan.profiles = names
-            .map(|name| profile_of(&plan.scenario, name))
-            .try_collect()?;
-    }
-    plan.threads = threads;
     // No further seed runs here. The plan lists them, so that the verdict says so.
     let plan = plan.with_further_seeds();
 
@@ -290,7 +300,13 @@ fn run_scenario(
     let first_run = &details.runs[0];
     let playbacks = details.runs.iter().map(|run| Playback::of(run, &plan));
     let rules = rule_names(&plan);
+    let differences = details.runs[1..]
+        .iter()
+        .map(|run| first_difference(first_run.logged(&plan), run.logged(&plan)));
     Ok(RunResponse {
+        differences: differences.collect(),
+        choice,
+        command: command + &options("--profile", plan.profiles.iter().map(Profile::name)),
         results_differ: !rules.is_empty() || results_differ(&details),
         rules,
         fault_starts_ms: fault_starts_ms(first_run),
@@ -367,27 +383,6 @@ fn draw_figures(results: &PlanResults, details: &Details, view: &View) -> Vec<Dr
             title: figure.title,
         })
         .collect()
-}
-
-/// Keeps the custom rules, and the first and the last built-in profile. Prefers Kafka releases to ISR profiles.
-fn keep_default_profiles(profiles: &mut Vec<Profile>) {
-    // A release describes its changes since the previous one. A bare ISR profile has no such text.
-    if profiles.iter().any(Profile::is_kafka_version) {
-        profiles.retain(|profile| profile.is_kafka_version() || profile.custom.is_some());
-    }
-
-    let mut built_in = profiles
-        .iter()
-        .filter(|profile| profile.custom.is_none())
-        .cloned();
-    let first = built_in.next();
-    let last = built_in.next_back();
-    profiles.retain(|profile| {
-        profile.custom.is_some()
-            || first.as_ref() == Some(profile)
-            || last.as_ref() == Some(profile)
-    });
-    profiles.truncate(PROFILES_MAX);
 }
 
 /// Does the run of each profile. Progress is the sum of their virtual times.
@@ -505,7 +500,7 @@ mod tests {
     #[test]
     fn only_a_built_in_scenario_drops_its_expectations() {
         let name = "kafka-1211";
-        let edit = json!({ "type": "remove_fault", "index": 0 });
+        let edit = json!({ "type": "remove_fault", "name": "none" });
         for built_in in [Some(name), None] {
             let request = |kind| {
                 send(json!({
@@ -754,16 +749,41 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_has_only_earlier_causes() {
+        let run = run("new-disk-clears-elr", &["kafka-4.1"]);
+        let causes = causes(&run, "smaller than min.insync.replicas");
+        assert!(
+            causes.ends_with(r#"at this time: \"stop-2\"."]"#),
+            "{causes}"
+        );
+    }
+
+    #[test]
+    fn the_first_difference_has_the_times_of_both_runs() {
+        let run = run("new-disk-clears-elr", &["kafka-4.1", "kafka-4.3"]);
+        assert_eq!(
+            run["differences"][0],
+            "First difference – The ELR becomes empty (orders-0). kafka-4.1: at 21.103 s; kafka-4.3: at 31.017 s."
+        );
+    }
+
+    #[test]
     fn errors_name_a_line_and_no_file_is_read() {
         let problem = |text: &str| {
             send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }))["problem"]
                 .to_string()
         };
         assert!(problem("titel = 3").contains("mine.toml:1"));
-        let reads = text_of("").replace("rate = \"300/s\"", "arrivals = \"/etc/passwd\"");
+        let reads = text_of("").replace(
+            "rate = \"300/s\"",
+            "arrivals = { kind = 'recorded', file = '/etc/passwd' }",
+        );
         assert_ne!(reads, text_of(""));
         let problem = problem(&reads);
-        assert!(!problem.contains("root:") && problem != "null", "{problem}");
+        assert!(
+            !problem.contains("root:") && problem.contains("isrlab play FILE"),
+            "{problem}"
+        );
         assert!(send(json!({ "type": "anything" }))["problem"].is_string());
     }
 }

@@ -1,7 +1,8 @@
 //! Assembles the HTML page from the files in `web/`.
 
 use isrlab_reports::document::html::{PAGE_SCRIPT, PageTemplate};
-use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_scenarios::{InputFile, LoadError, Scenario, Selection};
+use itertools::Itertools;
 use maud::{PreEscaped, html};
 
 use crate::{DEFAULT_SCENARIO, PROFILES_MAX};
@@ -26,46 +27,69 @@ pub enum Backend {
     Wasm,
 }
 
-/// The scenario that a page opens. The default is a healthy cluster of three brokers.
+/// The scenario that a page opens unless its address has one. The default is an empty text.
 #[derive(Debug, Default)]
 pub struct OpeningScenario {
-    /// The scenario's name; empty if `isrlab replay NAME` would run something else.
-    name: String,
-    /// The scenario's TOML; empty for a built-in scenario, which the page opens by its name.
+    /// The name in the page's list of scenarios, or else the name of the file without its folder.
+    pub(crate) name: String,
+    is_listed: bool,
     text: String,
     /// The profiles to run. If there are none, the page chooses among those of the text.
     profiles: Vec<String>,
+    /// The input files, as the command read them. The page cannot make it read others.
+    pub(crate) files: Vec<InputFile>,
+    pub(crate) allows_outside_files: bool,
+    /// Tells the user which of the selected profiles the page leaves out.
+    pub notes: Vec<String>,
 }
 
 impl OpeningScenario {
     /// Opens `scenario`. Its overrides become part of the text, so edits, links and saved files keep them.
-    /// With `shows_all`, the page runs all selected profiles, and not only the first and the last.
+    /// With `shows_all`, the page runs all selected profiles that fit, and not only the first and the last.
     ///
     /// # Errors
-    /// If there are too many profiles, or no single text describes the runs under all of them.
+    /// If the overrides cannot be written as TOML.
     pub fn of(scenario: &Scenario, shows_all: bool) -> Result<Self, LoadError> {
-        let mut start = OpeningScenario::default();
-        if shows_all {
-            start.profiles = scenario
-                .selected()
-                .iter()
-                .map(|profile| profile.name().to_owned())
-                .collect();
-        }
-        if start.profiles.len() > PROFILES_MAX {
-            let message = format!("the playground shows at most {PROFILES_MAX} profiles");
-            return Err(LoadError::in_file("--profile", message, None));
-        }
+        let mut start = OpeningScenario {
+            name: format!("{}.toml", scenario.name()),
+            text: scenario.source_text().to_owned(),
+            files: scenario.inputs().to_vec(),
+            allows_outside_files: scenario.allows_outside_files(),
+            ..OpeningScenario::default()
+        };
 
-        // The first layer is the scenario's own text. The default scenario needs neither a name nor a text.
-        let has_overrides = scenario.layers().len() > 1;
-        if has_overrides {
-            start.text = scenario.merged_text()?;
+        // The first layer is the scenario's own text.
+        let mut profiles = scenario.selected();
+        if scenario.layers().len() > 1 {
+            // A text cannot have a setting of `--properties` that one of its profiles lacks. Older ones come first.
+            start.text = loop {
+                let selection = Selection::Given(profiles.to_vec());
+                match (scenario.clone().select(selection).merged_text(), profiles) {
+                    (Err(_), [first, rest @ ..]) if !rest.is_empty() => {
+                        start.notes.push(format!(
+                            "the playground leaves out {}, because only some profiles have all settings of --properties",
+                            first.name()
+                        ));
+                        profiles = rest;
+                    }
+                    (text, _) => break text?,
+                }
+            };
         } else if scenario.is_built_in() {
             start.name = scenario.name().to_owned();
-        } else if scenario.source_text() != DEFAULT_SCENARIO {
-            start.name = scenario.name().to_owned();
-            start.text = scenario.source_text().to_owned();
+            start.is_listed = true;
+        } else if start.text == DEFAULT_SCENARIO && scenario.name() == "mine" {
+            start.name.clear();
+            start.is_listed = true;
+        }
+
+        if shows_all {
+            let mut names = profiles.iter().map(|profile| profile.name().to_owned());
+            start.profiles = names.by_ref().take(PROFILES_MAX).collect();
+            if names.len() > 0 {
+                let others = names.join(", ");
+                start.notes.push(format!("the playground shows {PROFILES_MAX} profiles at a time; its menus also have {others}"));
+            }
         }
         Ok(start)
     }
@@ -73,6 +97,12 @@ impl OpeningScenario {
 
 /// Returns the HTML of the page.
 pub fn page(backend: Backend, start: &OpeningScenario) -> String {
+    // Without a server, the page holds the input files.
+    let files = (backend == Backend::Wasm).then(|| {
+        let pairs = start.files.iter().map(|file| (&file.name, &*file.text));
+        serde_json::json!(pairs.collect_vec()).to_string()
+    });
+
     // Each backend needs its own additions to the page's Content Security Policy.
     let (backend, extra_policy) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),
@@ -86,16 +116,17 @@ pub fn page(backend: Backend, start: &OpeningScenario) -> String {
         kind: "play",
         title: "isrlab play".to_owned(),
         header: html! {
-            label.scenario { "Scenario " select #scenario {} }
+            label.scenario { "Scenario " select #scenario autocomplete="off" {} }
             span #comparison {
                 span #profiles {}
-                label { input #side-by-side type="checkbox"; "side by side" }
+                label { input #side-by-side type="checkbox" autocomplete="off"; "side by side" }
             }
             button #undo type="button" title="Undo (Ctrl+Z)" { "Undo" }
             button #redo type="button" title="Redo (Ctrl+Shift+Z)" { "Redo" }
         },
         main: html! {
-            div #start data-backend=(backend) data-name=(start.name) data-text=(start.text) data-profiles=(start.profiles.join(" ")) {}
+            div #start data-backend=(backend) data-name=(start.name) data-listed[start.is_listed] data-files=[files]
+                data-text=(start.text) data-profiles=(start.profiles.join(" ")) {}
             (PreEscaped(include_str!("../web/play.html")))
         },
         style: concat!(
@@ -116,6 +147,11 @@ pub fn page(backend: Backend, start: &OpeningScenario) -> String {
             include_str!("../web/controls.js"),
             include_str!("../web/fault-editor.js"),
             include_str!("../web/share-link.js"),
+            include_str!("../web/work.js"),
+            include_str!("../web/simulation.js"),
+            include_str!("../web/messages.js"),
+            include_str!("../web/scenario-tab.js"),
+            include_str!("../web/story.js"),
             include_str!("../web/play.js"),
         ],
         extra_policy,

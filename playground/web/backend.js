@@ -1,5 +1,6 @@
 // The two ways to reach the simulator. Both have the same methods:
-//   send(request)  resolves to the response (see src/lib.rs), or to { problem }; it cancels a clip
+//   ask(request)   resolves to the response (see src/lib.rs), or to { problem }; it waits for no run
+//   send(request)  does the same for a run; it cancels a clip
 //   clip(request)  does the same for a clip; it cancels the previous one, and delays no other request
 //   stop()         cancels the current run or clip
 //   progress()     resolves to the percentage of the current run that is done
@@ -7,20 +8,50 @@
 isrlab.backends = {
   /** Uses `isrlab play`, which served this page. */
   server() {
-    const post = async (path, body) => (await fetch(path, { method: "POST", body })).json();
-    const unreachable = (error) => ({
-      problem: `No response: ${error.message}. Is isrlab play still running?`,
-    });
+    // The server keeps the runs of each tab apart.
+    const tab = crypto.getRandomValues(new Uint32Array(2)).join("-");
+    const unreachable = {
+      problem:
+        "isrlab play does not respond. Start it again. Running the scenario needs the newly printed address.",
+      needs_address: true,
+    };
+    let pending = 0;
+    let stopping = null;
+
+    async function post(action, request) {
+      // A late stop would hit this request.
+      await stopping;
+      pending++;
+      try {
+        const response = await fetch(`${action}/${tab}`, {
+          method: "POST",
+          body: JSON.stringify(request),
+        });
+        if (response.status === 413)
+          return { problem: "This text is too long for the playground." };
+        return await response.json();
+      } catch {
+        return unreachable;
+      } finally {
+        pending--;
+      }
+    }
+
+    // Nobody would see or stop the run of a closed page.
+    addEventListener("pagehide", () => pending > 0 && navigator.sendBeacon(`stop/${tab}`));
     return {
-      send: (request) => post("request", JSON.stringify(request)).catch(unreachable),
-      clip: (request) => post("clip", JSON.stringify(request)).catch(unreachable),
-      stop: () => post("stop"),
-      progress: () => post("progress").catch(() => 0),
+      ask: (request) => post("ask", request),
+      send: (request) => post("request", request),
+      clip: (request) => post("clip", request),
+      stop: () => (stopping = post("stop")),
+      progress: async () => Number(await post("progress")) || 0,
     };
   },
 
-  /** Uses the WebAssembly module in two web workers: one for clips, and one for all other requests. */
-  wasm() {
+  /** Uses the WebAssembly module in a web worker for each kind of request. `opening` is the data of #start. */
+  wasm(opening) {
+    const files = JSON.parse(opening.files);
+
     class Simulator {
       percent = 0;
       #worker = null;
@@ -29,7 +60,9 @@ isrlab.backends = {
 
       send(request) {
         this.percent = 0;
-        (this.#worker ??= this.#start()).postMessage(JSON.stringify(request));
+        // Only the scenario that the site opens with has input files.
+        const message = request.name === opening.name ? { ...request, files } : request;
+        (this.#worker ??= this.#start()).postMessage(JSON.stringify(message));
         return new Promise((resolve) => this.#callbacks.push(resolve));
       }
 
@@ -50,8 +83,9 @@ isrlab.backends = {
         return worker;
       }
     }
-    const [runs, clips] = [new Simulator(), new Simulator()];
+    const [questions, runs, clips] = [new Simulator(), new Simulator(), new Simulator()];
     return {
+      ask: (request) => questions.send(request),
       send(request) {
         clips.stop();
         return runs.send(request);

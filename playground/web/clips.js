@@ -45,7 +45,7 @@ isrlab.ClipLoader = class ClipLoader {
     const brokers = cards.map(({ broker }) => broker.id).sort();
     const key = `${from} ${until} ${brokers}`;
     const isSlow =
-      playback.source.elapsed > ClipLoader.#QUICK_RUN ||
+      playback.elapsed > ClipLoader.#QUICK_RUN ||
       playback.partitions.length > ClipLoader.#QUICK_PARTITIONS;
     if (playback.clip?.key === key || (isWhole && isSlow && !isPlaying)) return;
     const shown = cards.flatMap(({ broker }) => isrlab.drawing.mostAffected(broker, 4 * rows));
@@ -74,9 +74,9 @@ isrlab.ClipLoader = class ClipLoader {
     if (isStillWanted || performance.now() - this.#loading?.since < ClipLoader.#QUICK_RUN) return;
     const request = (this.#loading = { ...this.#wanted[0], since: performance.now() });
     const { playback, clip, key, range } = request;
-    const { text, profile } = playback.source;
+    const { source, profile } = playback;
     this.indicator.hidden = false;
-    const frames = await this.backend.clip({ type: "clip", text, profile, clip });
+    const frames = await this.backend.clip({ type: "clip", ...source, profile, clip });
     if (this.#loading !== request) return;
     this.abandon();
     // A clip that failed is not requested again.

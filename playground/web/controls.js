@@ -96,33 +96,7 @@ isrlab.controls = (() => {
     return h("ol", { tabindex: 0 }, all.length > 0 ? all.map(item) : h("li", {}, none));
   }
 
-  /** Describes the first event that only one of two playbacks has. */
-  function firstDifference(left, right) {
-    // Heartbeats start at random times, so the controller may act this many ms earlier or later.
-    const TOLERANCE = 2000;
-    const withoutDetails = ({ summary }) => summary.replace(/, after .*| \(.*/, "");
-    const kind = (event) => (event.kind ??= withoutDetails(event));
-    const similar = ({ events }, event) => events.filter((other) => kind(other) === kind(event));
-    const firstUnmatched = ({ events }, other) =>
-      events.find(
-        (event) => !similar(other, event).some(({ at }) => Math.abs(at - event.at) < TOLERANCE),
-      );
-    const [first] = [firstUnmatched(left, right), firstUnmatched(right, left)]
-      .filter(Boolean)
-      .sort((a, b) => a.at - b.at);
-    if (!first)
-      return `${left.profile} and ${right.profile} have the same kinds of events, at nearly the same times.`;
-    const timeIn = (playback) => {
-      const [nearest] = similar(playback, first).sort(
-        (a, b) => Math.abs(a.at - first.at) - Math.abs(b.at - first.at),
-      );
-      return `${playback.profile}: ${nearest ? `at ${seconds(nearest.at)}` : "never"}`;
-    };
-    return `First difference – ${withoutDetails(first)}. ${timeIn(left)}; ${timeIn(right)}.`;
-  }
-
-  const differences = ([first, ...others]) =>
-    others.map((other) => h("p", {}, firstDifference(first, other)));
+  const differences = (sentences) => sentences.map((sentence) => h("p", {}, sentence));
 
   return {
     OWN_SCENARIO,

@@ -1,6 +1,6 @@
 // Builds the virtual DOM of the faults' bars below the slider, and of the form for one fault.
-// `run` is the response to a run request. `handlers` has the functions `select`, `set`, `remove`
-// and `endNow`, which take the index of a fault first.
+// `run` is the latest successful response to a run request, with the outline of the latest text.
+// `handlers` has the functions `select`, `set`, `move`, `remove` and `endNow`, which take the name of a fault first.
 "use strict";
 isrlab.faultEditor = (() => {
   const { h } = preact;
@@ -20,10 +20,6 @@ isrlab.faultEditor = (() => {
 
   /** A fault that waits for an event or a message begins later than `at`. */
   const start = (run, { name, at }) => run.fault_starts_ms?.[name] ?? at;
-
-  /** Formats a fault's start, limited to the run without its last `margin` milliseconds. */
-  const clampedStart = (run, at, margin) =>
-    tomlDuration(Math.max(0, Math.min(run.duration_ms - margin, at)));
 
   const ruler = document.createElement("canvas").getContext("2d");
 
@@ -54,37 +50,40 @@ isrlab.faultEditor = (() => {
   let isDragging = false;
 
   /** Moves a fault, or changes its length if the pointer is on its right end. */
-  function drag({ clientX: startX, currentTarget: bar, pointerId }, run, index, { set, select }) {
-    const { at, length, length_key } = run.outline.faults[index];
+  function drag({ clientX: startX, currentTarget: bar, pointerId }, run, fault, { set, select }) {
+    const { name, at, length, length_key } = fault;
     const isResize = length > 0 && bar.getBoundingClientRect().right - startX < 8;
     const msPerPixel = run.duration_ms / bar.parentNode.clientWidth;
-    let shift = 0;
-    const update = (isPreview) =>
-      isResize
-        ? set(index, length_key, tomlDuration(Math.max(DRAG_STEP, length + shift)), isPreview)
-        : set(index, "at", clampedStart(run, at + shift, DRAG_STEP), isPreview);
+    let shift = null;
     bar.setPointerCapture(pointerId);
     bar.onpointermove = ({ clientX }) => {
       isDragging ||= Math.abs(clientX - startX) >= 3;
-      shift = Math.round(((clientX - startX) * msPerPixel) / DRAG_STEP) * DRAG_STEP;
-      if (isDragging) update(true);
+      const next = Math.round(((clientX - startX) * msPerPixel) / DRAG_STEP) * DRAG_STEP;
+      if (!isDragging || next === shift) return;
+      const continuesDrag = shift !== null;
+      shift = next;
+      const start = Math.max(0, Math.min(run.duration_ms - DRAG_STEP, at + shift));
+      const [key, ms] = isResize
+        ? [length_key, Math.max(DRAG_STEP, length + shift)]
+        : ["at", start];
+      set(name, key, tomlDuration(ms), continuesDrag);
     };
     bar.onlostpointercapture = () => {
       bar.onpointermove = null;
       if (!isDragging) return;
-      select(index);
-      update(false);
+      select(name);
       setTimeout(() => (isDragging = false));
     };
   }
 
-  function onKey(event, run, index, { set, select, remove }) {
+  function onKey(event, name, { move, select, remove }) {
     const shift = { ArrowLeft: -KEY_STEP, ArrowRight: KEY_STEP }[event.key];
-    if (event.key === "Delete") remove(index);
-    if (!shift) return;
+    if (event.key === "Delete") remove(name);
+    // With Alt, the arrow keys are the browser's Back and Forward.
+    if (!shift || event.altKey) return;
     event.preventDefault();
-    select(index);
-    set(index, "at", clampedStart(run, run.outline.faults[index].at + shift, KEY_STEP));
+    select(name);
+    move(name, shift);
   }
 
   /** `track` is the element that will contain the bars. */
@@ -106,8 +105,9 @@ isrlab.faultEditor = (() => {
     const isCrowded = rows.length > 2 * ROWS_MAX;
 
     const style = (from, until, row) => ({
-      left: `${(100 * from) / end}%`,
-      width: `${(100 * (Math.min(until, end) - from)) / end}%`,
+      // A fault that starts too late must still be in reach.
+      left: `${(100 * Math.min(from, end)) / end}%`,
+      width: `${(100 * Math.max(0, Math.min(until, end) - from)) / end}%`,
       "--row": row,
       "--rows": Math.max(1, ...rows) + 1,
     });
@@ -120,12 +120,13 @@ isrlab.faultEditor = (() => {
         label(fault),
         `${name}: ${timing}. Drag it or its end, or select it to edit it`,
         {
+          key: name,
           class: isCrowded && "crowded",
           style: { ...style(from, from + (length ?? Infinity), rows[index]), textIndent },
-          "aria-pressed": selected === index,
-          onClick: () => isDragging || handlers.select(selected === index ? null : index),
-          onPointerDown: (event) => drag(event, run, index, handlers),
-          onKeyDown: (event) => onKey(event, run, index, handlers),
+          "aria-pressed": selected === name,
+          onClick: () => isDragging || handlers.select(selected === name ? null : name),
+          onPointerDown: (event) => drag(event, run, fault, handlers),
+          onKeyDown: (event) => onKey(event, name, handlers),
         },
       );
     };
@@ -133,12 +134,12 @@ isrlab.faultEditor = (() => {
     return [outline.faults.map(bar), run.fault_repetitions_ms.map(repetition)];
   }
 
-  function form({ name, at, length, length_key }, index, { set, remove, endNow }) {
+  function form({ name, at, length, length_key }, { set, remove, endNow }) {
     function field(label, key, ms) {
       const onChange = ({ target }) => {
         // A number without a unit is in seconds.
         const text = target.value.replaceAll(" ", "");
-        set(index, key, /^[\d.]+$/.test(text) ? `${text}s` : text);
+        set(name, key, /^[\d.]+$/.test(text) ? `${text}s` : text);
       };
       const value = ms === null ? "" : tomlDuration(ms);
       return h("label", {}, `${label} `, h("input", { value, onChange }));
@@ -146,8 +147,8 @@ isrlab.faultEditor = (() => {
     const endTitle = "End the fault, or restart the broker, at the current time";
     return [
       h("b", {}, name),
-      length !== 0 && button("End now", endTitle, { onClick: () => endNow(index) }),
-      button("Delete", `Delete the fault ${name}`, { onClick: () => remove(index) }),
+      length !== 0 && button("End now", endTitle, { onClick: () => endNow(name) }),
+      button("Delete", `Delete the fault ${name}`, { onClick: () => remove(name) }),
       field("starts at", "at", at),
       length !== 0 && field(length_key === "for" ? "lasts" : "restarts after", length_key, length),
     ];

@@ -350,14 +350,21 @@ testBothBackends("a click on a figure chooses a time, and a drag zooms in", asyn
   expect(await timeInMiddle()).toBe(60);
 });
 
-test("text that has not been run survives a click", async ({ serverUrl, open }) => {
+test("a click edits the text as typed, which can also be discarded", async ({
+  serverUrl,
+  open,
+}) => {
   const page = await open(serverUrl, LAPTOP);
   const editor = page.getByLabel("Scenario as TOML");
   await showTab(page, "Scenario");
-  await editor.fill("# My draft");
+  await editor.fill(`# My draft\n${await editor.inputValue()}`);
   await breakBroker(page, 1, "Kill");
   await expectEvent(page, "Broker 1 is fenced");
-  await expect(editor).toHaveValue("# My draft");
+  await expect(editor).toHaveValue(/^# My draft.*kill-broker-1/s);
+  await editor.fill("no TOML");
+  await breakBroker(page, 2, "Kill");
+  await expect(page.getByRole("alert")).toContainText("line 1");
+  await expect(editor).toHaveValue("no TOML");
   await button(page, "Discard it").click();
   await expect(editor).toHaveValue(/kill-broker-1/);
   await editScenario(page, { "Three healthy brokers": "Mine" });
@@ -377,7 +384,7 @@ test("opening a scenario leaves nothing of the previous one", async ({ serverUrl
 
   const file = { name: "bad.toml", mimeType: "text/plain", buffer: Buffer.from("titel = 3") };
   await page.locator("#open").setInputFiles(file);
-  await expect(page.getByRole("alert")).toContainText("mine.toml:1");
+  await expect(page.getByRole("alert")).toContainText("bad.toml:1");
   await expect(page.getByLabel("Scenario as TOML")).toBeVisible();
   await expect(page.locator("#verdict:visible, .card:visible")).toHaveCount(0);
 });

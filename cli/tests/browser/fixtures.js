@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import path from "node:path";
 import { createInterface } from "node:readline";
@@ -74,24 +74,42 @@ export const test = base.extend({
   /** More options of `isrlab play`, separated by spaces. */
   playOptions: "",
 
-  /** The URL of a running `isrlab play`. */
-  serverUrl: async ({ playOptions }, use, testInfo) => {
-    const server = spawn(PROGRAM, ["play", "--port", "0", ...words(playOptions)], {
-      cwd: testInfo.outputPath(),
-      stdio: ["ignore", "pipe", "ignore"],
+  /** Starts `isrlab play` with these arguments, and returns its URL and a function that ends it. */
+  play: async ({}, use, testInfo) => {
+    const servers = [];
+    await use(async (args, port = 0) => {
+      const server = spawn(PROGRAM, ["play", "--port", port, ...args], {
+        cwd: testInfo.outputPath(),
+        stdio: ["ignore", "pipe", "ignore"],
+      });
+      servers.push(server);
+      await once(server, "spawn");
+      const { value: line } = await createInterface(server.stdout)[Symbol.asyncIterator]().next();
+      expect(line, "the first line of isrlab play").toContain("http://");
+      const stop = () => server.kill("SIGKILL") && once(server, "exit");
+      return { url: line.trim().split(" ").at(-1), stop };
     });
-    await once(server, "spawn");
-    const { value: line } = await createInterface(server.stdout)[Symbol.asyncIterator]().next();
-    expect(line, "the first line of isrlab play").toContain("http://");
-    await use(line.trim().split(" ").at(-1));
-    server.kill("SIGKILL");
+    for (const server of servers) server.kill("SIGKILL");
   },
 
+  /** Files in the test's directory, as texts by name. `playOptions` can name them. */
+  files: {},
+
+  /** The words of `playOptions`, once the files exist. */
+  playArguments: async ({ files, playOptions }, use, testInfo) => {
+    for (const [name, text] of Object.entries(files))
+      writeFileSync(testInfo.outputPath(name), text);
+    await use(words(playOptions));
+  },
+
+  /** The URL of a running `isrlab play`. */
+  serverUrl: async ({ play, playArguments }, use) => use((await play(playArguments)).url),
+
   /** The URL of an exported playground on a static web server. */
-  moduleUrl: async ({ isrlab, playOptions }, use, testInfo) => {
+  moduleUrl: async ({ isrlab, playArguments }, use, testInfo) => {
     const module = envPath("ISRLAB_PLAY_MODULE");
     if (!module) throw new Error("ISRLAB_PLAY_MODULE is not set; run .ci/full wasm");
-    isrlab(["play", "--export", "site", "--module", module, ...words(playOptions)]);
+    isrlab(["play", "--export", "site", "--module", module, ...playArguments]);
     await serveFolder(testInfo.outputPath("site"), use);
   },
 
@@ -114,7 +132,9 @@ export const test = base.extend({
     };
     await use(async (url, { name, ...view } = DESKTOP) => {
       await close();
-      page = await browser.newPage({ ...contextOptions, ...view });
+      // Firefox cannot act as a phone.
+      if (process.env.ISRLAB_FIREFOX) delete view.isMobile;
+      page = await (await browser.newContext({ ...contextOptions, ...view })).newPage();
       // A report may load only itself. The playground may also load from its own site.
       const isReport = url.startsWith("file:");
       const isOwn = (target) =>

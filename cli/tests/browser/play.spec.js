@@ -389,7 +389,7 @@ testBothBackends("the story follows a click on the time of a step", async (open)
 });
 
 test("the story's buttons are disabled while the page loads", async ({ serverUrl, page }) => {
-  await page.route("**/request", () => {});
+  await page.route("**/request/*", () => {});
   await page.goto(serverUrl);
   for (const id of ["#back", "#next"]) await expect(page.locator(id)).toBeDisabled();
 });

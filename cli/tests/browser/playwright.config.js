@@ -3,6 +3,7 @@
 //
 // ISRLAB              The program. Default: target/debug/isrlab.
 // ISRLAB_CHROMIUM     The browser. Default: the first of CHROMIUM_NAMES on PATH.
+// ISRLAB_FIREFOX      A Firefox to use instead, such as /usr/bin/firefox-esr.
 // ISRLAB_PLAY_MODULE  The WebAssembly module. Tests tagged @wasm fail without it.
 // ISRLAB_SITE         The folder that .ci/site builds, for site.spec.js.
 // ISRLAB_SCREENSHOTS  A directory that receives a screenshot of each opened page.
@@ -27,6 +28,27 @@ function findChromium() {
   return found;
 }
 
+const chromium = () => ({
+  launchOptions: {
+    executablePath: process.env.ISRLAB_CHROMIUM || findChromium(),
+    args: [
+      "--disable-gpu",
+      "--disable-quic",
+      "--no-first-run",
+      "--disable-background-networking",
+      "--disable-component-update",
+      "--disable-sync",
+    ],
+  },
+});
+
+// This channel drives an ordinary Firefox through WebDriver BiDi.
+const firefox = () => ({
+  browserName: "firefox",
+  channel: "moz-firefox",
+  launchOptions: { executablePath: process.env.ISRLAB_FIREFOX },
+});
+
 export default defineConfig({
   ...(process.env.ISRLAB_BENCHMARK ? { grep: /@benchmark/ } : { grepInvert: /@benchmark/ }),
   forbidOnly: Boolean(process.env.CI),
@@ -41,16 +63,6 @@ export default defineConfig({
     navigationTimeout: 90_000,
     // Turns off smooth scrolling, which would move elements after a test has measured them.
     contextOptions: { reducedMotion: "reduce" },
-    launchOptions: {
-      executablePath: process.env.ISRLAB_CHROMIUM || findChromium(),
-      args: [
-        "--disable-gpu",
-        "--disable-quic",
-        "--no-first-run",
-        "--disable-background-networking",
-        "--disable-component-update",
-        "--disable-sync",
-      ],
-    },
+    ...(process.env.ISRLAB_FIREFOX ? firefox() : chromium()),
   },
 });

@@ -7,6 +7,7 @@
 //! A new kind of `Change` is shown with its fields. `sentences.rs` can give it a sentence.
 
 mod causes;
+mod difference;
 mod fault;
 mod kafka_errors;
 mod sentences;
@@ -17,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use causes::Causes;
 pub(crate) use causes::explain_timeout;
 pub use causes::{LoggedRun, blocks_only_acks_all};
+pub use difference::first_difference;
 use isrlab_runner::Plan;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;

@@ -113,6 +113,22 @@ impl Scenario {
         load_layer(Layer::scenario(origin, text), inputs)
     }
 
+    /// Parses a scenario from TOML text, whose [input files](Scenario::inputs) must be among `files`. It reads no file.
+    ///
+    /// # Errors
+    /// If the text has a mistake, or names another file.
+    pub fn parse_with_inputs(
+        text: &str,
+        origin: &str,
+        files: Vec<InputFile>,
+    ) -> Result<Scenario, LoadError> {
+        let inputs = InputFiles {
+            files,
+            ..InputFiles::default()
+        };
+        load_layer(Layer::scenario(origin, text), inputs)
+    }
+
     /// Restores a scenario from its [layers](Scenario::layers), its [inputs](Scenario::inputs) and
     /// the names of its [selected](Scenario::selected) profiles. It reads no file.
     ///

@@ -36,13 +36,19 @@ impl Server {
         }
     }
 
-    /// Sends raw text and returns the status code, or `None` if the server closes without a response.
-    fn status(&self, request: &str) -> Option<u16> {
+    /// Sends raw text and returns the response.
+    fn response(&self, request: &str) -> String {
         let mut stream = TcpStream::connect(&self.host).unwrap();
         // The server may close the connection before it has read everything.
         let _ = stream.write_all(request.as_bytes());
         let mut response = String::new();
         let _ = stream.read_to_string(&mut response);
+        response
+    }
+
+    /// Returns the status code, or `None` if the server closes without a response.
+    fn status(&self, request: &str) -> Option<u16> {
+        let response = self.response(request);
         response.split(' ').nth(1).map(|code| code.parse().unwrap())
     }
 
@@ -76,6 +82,43 @@ fn the_server_requires_its_own_host_and_the_secret_path() {
     ] {
         assert_eq!(server.get(&server.path, host), Some(403), "{host}");
     }
+}
+
+#[test]
+fn an_old_address_runs_nothing_and_shows_no_file() {
+    let server = Server::start(&Lab::new());
+    let Server { host, path, .. } = &server;
+    let old = format!("/{}/", "0".repeat(32));
+    let page =
+        |path: &str| server.response(&format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n"));
+    assert!(page(path).contains("Three healthy brokers"));
+    assert!(page(&old).contains(r#"data-text="""#));
+    for action in ["ask", "request", "request/1", "clip", "stop", "progress"] {
+        let post = |path: &str| {
+            server.status(&format!(
+                "POST {path}{action} HTTP/1.1\r\nHost: {host}\r\n\r\n"
+            ))
+        };
+        assert_eq!([post(path), post(&old)], [Some(200), Some(403)], "{action}");
+    }
+}
+
+#[test]
+fn a_folder_of_results_and_many_profiles_open() {
+    let lab = Lab::new();
+    lab.write("module.wasm", "");
+    lab.write("small.toml", SMALL);
+    let export = "--export site --module module.wasm";
+    lab.run_line("isrlab replay small.toml --seed 77 --out out")
+        .code(0);
+    lab.run_line(&format!("isrlab play out {export}")).code(0);
+    assert!(lab.read("site/index.html").contains("seed = 77"));
+
+    let profiles =
+        ["2.8", "3.3", "3.6", "3.9", "4.4"].map(|version| format!("--profile kafka-{version}"));
+    lab.run_line(&format!("isrlab play {} {export}", profiles.join(" ")))
+        .code(0)
+        .err_has("also have kafka-4.4");
 }
 
 #[test]
@@ -212,6 +255,6 @@ fn the_text_of_the_page_runs_like_a_replay_with_the_same_options() {
     assert_eq!(of_page, cells(&options));
     assert_ne!(of_page, cells(&format!("{scenario} --profile kafka-3.3")));
     lab.run_line(&format!("{export} --profile kafka-4.4"))
-        .code(2)
-        .err_has("choose one with --profile");
+        .code(0)
+        .err_has("leaves out kafka-3.3");
 }
