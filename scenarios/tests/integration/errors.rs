@@ -60,7 +60,7 @@ fn an_error_is_shown_with_its_line() {
     let expected = r#"s.toml:6:29: settings.replica.lag.time.max.ms: is 0
   6 | "replica.lag.time.max.ms" = 0
     |                             ^
-  accepted: a duration in whole milliseconds such as "10s", or an integer of milliseconds from 1 to 18446744073709"#;
+  accepted: a duration in whole milliseconds such as "10s", or an integer of milliseconds of 1 or more"#;
     assert_eq!(shown, expected);
 }
 

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use crate::quota::{QuotaWindows, ThrottleSide};
 use crate::time::{SimDuration, millis};
 use crate::value::{
-    As, Bytes, Duration, MILLIS_MAX, Millis, NonZeroDuration, SocketBuffer, ThrottleRate,
+    As, Bytes, Duration, INT_MAX, LONG_MAX, MILLIS_MAX, Millis, NonZeroDuration, Pause,
+    SocketBuffer, ThrottleRate,
 };
 
 const KIB: u64 = 1 << 10;
@@ -28,10 +29,7 @@ pub struct ReplicationSettings {
     /// A follower leaves the ISR if it has not been caught up for longer than this.
     ///
     /// At least `replica.fetch.wait.max.ms`.
-    #[serde(
-        rename = "replica.lag.time.max.ms",
-        with = "As::<Millis<1, MILLIS_MAX>>"
-    )]
+    #[serde(rename = "replica.lag.time.max.ms", with = "As::<Millis<1, LONG_MAX>>")]
     pub replica_lag_time_max: SimDuration,
     /// The most records that an ISR member may lack, up to Kafka 0.8.2.
     ///
@@ -58,10 +56,10 @@ pub struct ReplicationSettings {
     /// Maximum size of a response with all its partitions, from Kafka 0.10.1 on.
     #[serde(rename = "replica.fetch.response.max.bytes", with = "As::<Bytes<0>>")]
     pub replica_fetch_response_max_bytes: u64,
-    /// How long a fetcher waits after an error.
+    /// How long a fetcher waits after an error; 0 counts as 1 ms.
     ///
     /// It waits twice if its whole fetch failed.
-    #[serde(rename = "replica.fetch.backoff.ms", with = "As::<Millis>")]
+    #[serde(rename = "replica.fetch.backoff.ms", with = "As::<Pause<INT_MAX>>")]
     pub replica_fetch_backoff: SimDuration,
     /// How long a fetcher waits for a response.
     ///
@@ -71,12 +69,15 @@ pub struct ReplicationSettings {
     /// How long a fetcher tries to connect; at most 30 s.
     ///
     /// Before Kafka 2.7 it always tries for 30 s.
-    #[serde(rename = "socket.connection.setup.timeout.ms", with = "As::<Millis>")]
+    #[serde(
+        rename = "socket.connection.setup.timeout.ms",
+        with = "As::<Millis<1, LONG_MAX>>"
+    )]
     pub setup_timeout: SimDuration,
     /// The connection setup timeout doubles after each failure, up to this.
     #[serde(
         rename = "socket.connection.setup.timeout.max.ms",
-        with = "As::<Millis>"
+        with = "As::<Millis<1, LONG_MAX>>"
     )]
     pub setup_timeout_max: SimDuration,
     /// Number of fetchers from one broker to another.
@@ -131,7 +132,7 @@ pub struct ReplicationSettings {
     /// Time between deletions of old segments.
     #[serde(
         rename = "log.retention.check.interval.ms",
-        with = "As::<Millis<1, MILLIS_MAX>>"
+        with = "As::<Millis<1, LONG_MAX>>"
     )]
     pub log_retention_check_interval: SimDuration,
     /// The smallest ISR that accepts writes with `acks=all`.
@@ -143,7 +144,7 @@ pub struct ReplicationSettings {
     /// After a crash it starts with the saved ones.
     #[serde(
         rename = "replica.high.watermark.checkpoint.interval.ms",
-        with = "As::<Millis<1, MILLIS_MAX>>"
+        with = "As::<Millis<1, LONG_MAX>>"
     )]
     pub high_watermark_checkpoint_interval: SimDuration,
     /// Whether a replica that may lack committed records can be elected.

@@ -197,6 +197,14 @@ scalar! {
     }
 }
 
+/// A Kafka setting in milliseconds for the pause in a loop, from 0 to `MAX`.
+///
+/// 0 is simulated as 1 ms, because time must pass in each round, also on a link without latency.
+#[derive(Deserialize, Serialize, JsonSchema)]
+#[serde(transparent)]
+#[schemars(inline)]
+pub(crate) struct Pause<const MAX: i64 = LONG_MAX>(Millis<0, MAX>);
+
 /// Checks a range. -1, which is Kafka's "no limit", becomes `u64::MAX`.
 ///
 /// # Errors
@@ -400,6 +408,8 @@ conversions! {
     [const MIN: i64, const MAX: i64] SimDuration => Millis<MIN, MAX>: |duration| Self(duration.as_millis());
     // A value above `MILLIS_MAX` becomes `SimDuration::MAX`. Neither ends within any run.
     [const MIN: i64, const MAX: i64] Millis<MIN, MAX> => SimDuration: |millis| Self::from_millis(millis.0);
+    [const MAX: i64] SimDuration => Pause<MAX>: |duration| Self(duration.into());
+    [const MAX: i64] Pause<MAX> => SimDuration: |pause| Self::from_millis(pause.0.0.max(1));
     [] crate::TimeMs => Millis: |millis| Self(millis.as_millis() as u64);
     [] Millis => crate::TimeMs: |millis| Self(millis.0 as i64);
     [const MIN: i64, const MAX: i64] u64 => Bytes<MIN, MAX>: |bytes| Self(bytes);

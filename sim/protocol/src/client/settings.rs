@@ -8,7 +8,7 @@ use super::limits::ProducerTimeout;
 use crate::Acks;
 use crate::time::{SimDuration, millis};
 use crate::timestamp::Compression;
-use crate::value::{As, Bytes, LONG_MAX, Millis, SocketBuffer};
+use crate::value::{As, Bytes, LONG_MAX, Millis, Pause, SocketBuffer};
 
 /// The most requests in flight that idempotence allows, because a leader remembers only this many batches.
 const MAX_IDEMPOTENT_IN_FLIGHT: u32 = 5;
@@ -156,16 +156,16 @@ pub struct ProducerSettings {
     pub delivery_timeout: SimDuration,
     /// How many times a batch is sent again.
     pub retries: u32,
-    /// Time before a retry. Unlike in Kafka, it cannot be 0.
+    /// Time before a retry; 0 counts as 1 ms.
     ///
     /// From client 3.7 on it doubles after each further failure.
-    #[serde(rename = "retry.backoff.ms", with = "As::<Millis>")]
+    #[serde(rename = "retry.backoff.ms", with = "As::<Pause>")]
     pub retry_backoff: SimDuration,
     /// Maximum retry backoff.
-    #[serde(rename = "retry.backoff.max.ms", with = "As::<Millis>")]
+    #[serde(rename = "retry.backoff.max.ms", with = "As::<Pause>")]
     pub retry_backoff_max: SimDuration,
     /// How often it asks for the leaders, even if nothing fails.
-    #[serde(rename = "metadata.max.age.ms", with = "As::<Millis>")]
+    #[serde(rename = "metadata.max.age.ms", with = "As::<Pause>")]
     pub metadata_max_age: SimDuration,
     /// `reconnect.backoff.ms`: the pause after the first failed attempt to connect.
     #[serde(with = "As::<Millis>")]
@@ -178,12 +178,15 @@ pub struct ProducerSettings {
     /// How long it tries to connect.
     ///
     /// Before client 2.7 it waits until Linux gives up, after 127 s.
-    #[serde(rename = "socket.connection.setup.timeout.ms", with = "As::<Millis>")]
+    #[serde(
+        rename = "socket.connection.setup.timeout.ms",
+        with = "As::<Millis<1, LONG_MAX>>"
+    )]
     pub setup_timeout: SimDuration,
     /// The connection setup timeout doubles after each failure, up to this.
     #[serde(
         rename = "socket.connection.setup.timeout.max.ms",
-        with = "As::<Millis>"
+        with = "As::<Millis<1, LONG_MAX>>"
     )]
     pub setup_timeout_max: SimDuration,
     /// The socket buffer of each connection.
@@ -411,19 +414,22 @@ pub struct ConsumerSettings {
     /// How long it tries to connect.
     ///
     /// Before client 2.7 it waits until Linux gives up, after 127 s.
-    #[serde(rename = "socket.connection.setup.timeout.ms", with = "As::<Millis>")]
+    #[serde(
+        rename = "socket.connection.setup.timeout.ms",
+        with = "As::<Millis<1, LONG_MAX>>"
+    )]
     pub setup_timeout: SimDuration,
     /// The connection setup timeout doubles after each failure, up to this.
     #[serde(
         rename = "socket.connection.setup.timeout.max.ms",
-        with = "As::<Millis>"
+        with = "As::<Millis<1, LONG_MAX>>"
     )]
     pub setup_timeout_max: SimDuration,
-    /// How long it waits before it asks again after an error.
-    #[serde(rename = "retry.backoff.ms", with = "As::<Millis>")]
+    /// How long it waits before it asks again after an error; 0 counts as 1 ms.
+    #[serde(rename = "retry.backoff.ms", with = "As::<Pause>")]
     pub retry_backoff: SimDuration,
     /// How often it asks for the leaders, even if nothing fails.
-    #[serde(rename = "metadata.max.age.ms", with = "As::<Millis>")]
+    #[serde(rename = "metadata.max.age.ms", with = "As::<Pause>")]
     pub metadata_max_age: SimDuration,
     /// The socket buffer of each connection.
     #[serde(rename = "receive.buffer.bytes", with = "As::<SocketBuffer>")]
