@@ -200,9 +200,17 @@ impl Exposures {
     /// Starts an action. The next update finds the records that already wait.
     pub(crate) fn begin_action(&mut self, action: Action, now: SimTime) {
         self.result.faults[action.fault].began.get_or_insert(now);
-        // A repeated fault without a length would otherwise fill the list.
-        if !self.actions.contains(&action) {
-            self.actions.push(action);
+
+        // The occurrences of a repeated fault share an entry. Otherwise they fill the list while a broker stays down.
+        let is_same = |other: &&mut Action| {
+            other.fault == action.fault
+                && other.target == action.target
+                && other.awaits == action.awaits
+                && other.handles_stored == action.handles_stored
+        };
+        match self.actions.iter_mut().find(is_same) {
+            Some(earlier) => earlier.until = earlier.until.max(action.until),
+            None => self.actions.push(action),
         }
         self.needs_scan = true;
     }
