@@ -129,6 +129,7 @@ pub(crate) fn run(options: &RunArgs, fuzzer: &Fuzzer, remote: &Remote) -> Result
     })?;
 
     if let Some(folder) = &mut folder {
+        crate::progress::set_activity("minimising the examples");
         let display = Display::new(!options.output.quiet, BAR);
         examples::save(&mut results, folder, fuzzer.shrinking, &display)?;
     }

@@ -41,6 +41,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         ExitCode::Held
     };
 
+    crate::progress::set_activity("writing the report");
     if let Some(folder) = &args.out {
         let mut names = args
             .files

@@ -49,6 +49,11 @@ fn main() -> std::process::ExitCode {
         interrupt::exit_with_input();
     }
 
+    let is_quiet = matches!(options.try_get_one("quiet"), Ok(Some(true)));
+    if !is_quiet && let Some(activity) = first_activity(&cli.command) {
+        progress::watch(activity);
+    }
+
     let is_shrink = matches!(cli.command, Command::Shrink(_));
     let result = match paths::check_arguments(options, is_shrink) {
         Ok(()) => run(cli.command, options),
@@ -56,6 +61,18 @@ fn main() -> std::process::ExitCode {
     };
     let code = result.unwrap_or_else(|error| report_failure(&error, options));
     std::process::ExitCode::from(code as u8)
+}
+
+/// Returns the work with which a command starts, for its progress; `None` for a server, which waits for requests.
+fn first_activity(command: &Command) -> Option<&'static str> {
+    match command {
+        Command::Play(_) | Command::Explore(_) | Command::Worker => None,
+        Command::Check(_) => Some("checking the model"),
+        Command::Logs(_) => Some("reading the logs"),
+        Command::Reproduce(_) => Some("running the scenario on Kafka"),
+        Command::Shrink(_) => Some("looking for a failure"),
+        _ => Some("checking the input"),
+    }
 }
 
 /// Prints why a command failed, also as JUnit XML or JSON if the `options` ask for that. Returns the exit code.

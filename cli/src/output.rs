@@ -5,6 +5,7 @@
 
 use std::io::{self, ErrorKind, Write};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use console::Style;
 use isrlab_reports::document::{Headline, Mark};
@@ -67,13 +68,28 @@ fn escape(text: &str) -> String {
     escaped.replace("##[", "##\\u005b")
 }
 
+static IS_PRINTING: AtomicBool = AtomicBool::new(false);
+
+/// Whether a write to standard output is under way. It lasts until the reader has room for the text.
+pub(crate) fn is_printing() -> bool {
+    IS_PRINTING.load(Ordering::Relaxed)
+}
+
+/// Writes text that is already escaped to standard output.
+fn write_stdout(text: &str) -> io::Result<()> {
+    IS_PRINTING.store(true, Ordering::Relaxed);
+    let written = io::stdout().write_all(text.as_bytes());
+    IS_PRINTING.store(false, Ordering::Relaxed);
+    written
+}
+
 /// Standard output, with control codes escaped. Each write must consist of whole characters.
 pub(crate) struct Stdout;
 
 impl Write for Stdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(bytes);
-        io::stdout().write_all(escape(&text).as_bytes())?;
+        write_stdout(&escape(&text))?;
         Ok(bytes.len())
     }
 
@@ -124,11 +140,7 @@ fn coloured(text: &str, verdict: &Headline) -> String {
 
 /// Writes text that is already escaped.
 fn print(text: &str, code: ExitCode) -> ExitCode {
-    let mut stdout = io::stdout();
-    match stdout
-        .write_all(text.as_bytes())
-        .and_then(|()| stdout.flush())
-    {
+    match write_stdout(text).and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             self::error(&format!("failed to print the result: {error}"));
             ExitCode::Inconclusive

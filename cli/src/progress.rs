@@ -1,9 +1,12 @@
 //! Shows progress: a bar on a terminal, lines elsewhere, and nothing for short runs.
+//!
+//! Work that knows how far it is updates a [`Display`]. During all other work, [`watch`] prints the current *activity*,
+//! as in `still reading the logs (13 s)`. So no command is silent for long.
 
-use std::sync::{Mutex, Once};
-use std::time::Duration;
+use std::sync::{Mutex, MutexGuard, Once};
+use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle, WeakProgressBar};
 use isrlab_runner::{ClassicsProgress, Control, PlanProgress, Repeating};
 
 /// The layout of a bar with a message, for [`Display::new`].
@@ -11,6 +14,8 @@ pub(crate) const BAR: &str = "{bar:30} {msg}";
 /// The time before the bar first appears.
 const BAR_DELAY: Duration = Duration::from_secs(1);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
+/// The time before the first line.
+const LINE_DELAY: Duration = Duration::from_secs(3);
 /// How often a line is written without a terminal, as in the log of a CI system.
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 /// Work with more runs is long enough to suggest a release build. By wall time, all work is long on a busy machine.
@@ -18,8 +23,74 @@ const SHORT_RUNS_MAX: usize = 20;
 /// Work with more virtual time than this hour is long too.
 const SHORT_VIRTUAL_NS_MAX: u64 = 3_600 * 1_000_000_000;
 
+/// How long a line of [`watch`] waits for the line of a [`Display`] that is due at the same time.
+const DISPLAY_HEAD_START: Duration = Duration::from_millis(500);
+
+/// The state of [`watch`].
+struct Status {
+    /// A phrase that follows "still".
+    activity: String,
+    /// When progress was last shown.
+    shown_at: Option<Instant>,
+    /// The bar of the latest [`Display`], which a line must not overwrite.
+    bar: Option<WeakProgressBar>,
+}
+
+fn status() -> MutexGuard<'static, Status> {
+    static STATUS: Mutex<Status> = Mutex::new(Status {
+        activity: String::new(),
+        shown_at: None,
+        bar: None,
+    });
+    STATUS.lock().expect("no thread has panicked")
+}
+
+/// Names the work that begins, with a phrase such as `reading the logs`.
+pub(crate) fn set_activity(activity: impl Into<String>) {
+    status().activity = activity.into();
+}
+
+/// Returns the time before the first line, and the time between two lines.
+fn line_times() -> (Duration, Duration) {
+    // The Python package draws its own bar from the lines.
+    if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() {
+        (BAR_DELAY, BAR_DELAY)
+    } else {
+        (LINE_DELAY, LINE_INTERVAL)
+    }
+}
+
+/// Prints the current activity whenever no progress has been shown for a while, until the process ends.
+pub(crate) fn watch(first_activity: &str) {
+    set_activity(first_activity);
+    let (delay, interval) = line_times();
+    let start = Instant::now();
+
+    // The command can do its work without this thread, so a failure to start it is ignored.
+    let _ = std::thread::Builder::new().spawn(move || {
+        loop {
+            std::thread::sleep(REDRAW_INTERVAL);
+            let mut status = status();
+            let due = status.shown_at.map_or(start + delay, |at| at + interval);
+            // A result that waits for its reader, such as a pager, is no work.
+            if Instant::now() < due + DISPLAY_HEAD_START || crate::output::is_printing() {
+                continue;
+            }
+
+            status.shown_at = Some(Instant::now());
+            let seconds = start.elapsed().as_secs();
+            let line = format!("still {} ({seconds} s)", status.activity);
+            let bar = status.bar.as_ref().and_then(WeakProgressBar::upgrade);
+            drop(status);
+            bar.unwrap_or_else(ProgressBar::hidden)
+                .suspend(|| crate::output::note(&line));
+        }
+    });
+}
+
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
 pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
+    set_activity("simulating");
     let display = Display::new(is_shown, BAR);
     let progress = &|progress: &PlanProgress| {
         if let Some(purpose) = progress.repeating {
@@ -72,20 +143,17 @@ impl Display {
     pub(crate) fn new(is_shown: bool, template: &str) -> Self {
         let style = ProgressStyle::with_template(template).expect("the template is valid");
         let bar = ProgressBar::new(100).with_style(style);
-        let is_terminal = !bar.is_hidden();
-        let interval = if is_terminal {
-            REDRAW_INTERVAL
-        } else if std::env::var_os("ISRLAB_FREQUENT_PROGRESS").is_some() {
-            // The Python package draws its own bar from the lines.
-            BAR_DELAY
+        status().bar = Some(bar.downgrade());
+        let (delay, interval) = if bar.is_hidden() {
+            line_times()
         } else {
-            LINE_INTERVAL
+            (BAR_DELAY, REDRAW_INTERVAL)
         };
         Display {
             is_shown,
             bar,
             interval,
-            due: Mutex::new(interval.max(BAR_DELAY)),
+            due: Mutex::new(delay),
             announced: Mutex::new(None),
         }
     }
@@ -144,6 +212,7 @@ impl Display {
     }
 
     fn show(&self, line: String) {
+        status().shown_at = Some(Instant::now());
         if self.bar.is_hidden() {
             crate::output::note(&line);
         } else {

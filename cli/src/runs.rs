@@ -24,7 +24,7 @@ use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
 use crate::find::{self, FindArgs};
 use crate::interrupt;
 use crate::output::Error;
-use crate::progress::with_progress;
+use crate::progress::{set_activity, with_progress};
 use crate::scenario::print_notes_for;
 
 #[derive(Debug, Args)]
@@ -159,6 +159,7 @@ fn observe_worst_failure(results: &PlanResults, control: Control<'_>) -> Result<
         return Ok(Details::default());
     };
 
+    set_activity("recording the worst run for the report");
     let cell = results.plan.prepare(worst.cell)?;
     let log = RunLog::new(cell.layout.clone());
     let run = observe(&cell, worst.worst_seed, None, log, &mut |_| {
@@ -209,6 +210,7 @@ fn run_observed(
     )?;
     results.explain(budget)?;
 
+    set_activity("recording the run for the report");
     let kept_runs = Mutex::new(kept_runs);
     let seed = match results.worst_cell() {
         Some(cell) if results.is_complete() => cell.worst_seed,

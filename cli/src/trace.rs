@@ -155,7 +155,11 @@ impl Run {
         };
 
         let mut tracer = Tracer::new(&self.spec, filter, &mut forward_line);
-        let mut keep_going = |_| wants_more.get() && !interrupt::is_caught();
+        let mut keep_going = |now: SimTime| {
+            let seconds = now.as_secs();
+            crate::progress::set_activity(format!("tracing, at {seconds} s of virtual time"));
+            wants_more.get() && !interrupt::is_caught()
+        };
         let summary = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)? {
             Some(summary) => summary,
             None if wants_more.get() => {

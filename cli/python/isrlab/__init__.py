@@ -441,8 +441,8 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
             if runs := re.match(r"(\d+) %: (.*)", line):
                 bar.bar_format, bar.desc = "{bar:20} {n} %  {desc}", runs[2]
                 bar.update(int(runs[1]) - bar.n)
-            elif "states/s" in line:
-                # The size of a search is unknown until it ends.
+            elif "states/s" in line or line.startswith("still "):
+                # The size of this work is unknown until it ends.
                 bar.bar_format, bar.desc = "{desc}", line.strip()
                 bar.update(0)
             else:

@@ -153,11 +153,19 @@ impl Got {
     pub(crate) fn of(command: String, output: Output) -> Self {
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the output is UTF-8");
         let code = output.status.code().unwrap_or(-1);
+
+        // Any command can be slow enough on a busy machine to show its progress.
+        let is_progress = |line: &str| {
+            let after_number = line.trim_start_matches(|c: char| c.is_ascii_digit());
+            line.starts_with("still ") || after_number.starts_with(" %: ")
+        };
+        let err = text(output.stderr);
+        let lines = err.split_inclusive('\n');
         let got = Got {
             command,
             code,
             out: text(output.stdout),
-            err: text(output.stderr),
+            err: lines.filter(|line| !is_progress(line)).collect(),
         };
         assert!(!got.err.contains("panicked"), "{}", got.shown());
         got

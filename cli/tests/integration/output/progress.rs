@@ -12,6 +12,29 @@ fn isrlab(arguments: &[&str]) -> (i32, String) {
     )
 }
 
+/// `logs -` waits for its input, so the test decides how long the command takes.
+#[test]
+fn work_of_unknown_size_is_named_while_it_lasts() {
+    use std::io::{BufRead, BufReader};
+    use std::process::Stdio;
+
+    let lab = crate::common::Lab::new();
+    let mut logs = lab.command(&["logs", "-"]);
+    logs.env("ISRLAB_FREQUENT_PROGRESS", "1");
+    let streams = logs
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped());
+    let mut child = streams.spawn().unwrap();
+
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let line = lines.next().unwrap().unwrap();
+    assert!(line.starts_with("still reading the logs ("), "{line}");
+
+    // Waiting closes the input.
+    assert!(child.wait().unwrap().code().is_some());
+}
+
 #[test]
 fn every_check_tells_progress_unless_it_is_to_be_quiet() {
     let checks: [&[&str]; 4] = [
