@@ -3,7 +3,6 @@
 //! To *claim* a folder is to lock it for the command's output. A *part* is a range of runs that is saved as one
 //! file, so that repeating an interrupted command continues it.
 
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -25,7 +24,7 @@ use tempfile::TempDir;
 use crate::args::{GateArgs, OutputOptions};
 use crate::report::{correct_page, write_page};
 use crate::scenario::{ScenarioArgs, default_folder};
-use crate::{examples, interrupt, output, paths};
+use crate::{examples, interrupt, output, paths, progress};
 
 // A doc comment would become the description of each command.
 #[derive(Debug, Args)]
@@ -46,8 +45,8 @@ pub(crate) struct RunArgs {
     #[arg(long, conflicts_with = "out")]
     no_files: bool,
     /// Number of parallel runs; it does not affect results [default: all cores]
-    #[arg(long, value_name = "N")]
-    threads: Option<NonZeroUsize>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    threads: Option<u16>,
     #[command(flatten)]
     pub output: OutputOptions,
     /// The folder whose command is repeated, if any.
@@ -102,8 +101,7 @@ impl RunArgs {
     }
 
     pub(crate) fn threads(&self) -> usize {
-        self.threads
-            .map_or_else(isrlab_runner::cores, NonZeroUsize::get)
+        self.threads.map_or_else(isrlab_runner::cores, usize::from)
     }
 
     /// Returns the options for a repetition of the `original` folder. Its default output is `isrlab-out/NAME-repeat`.
@@ -223,6 +221,7 @@ impl RunArgs {
         details: &Details,
         build_document: impl Fn(&PlanResults, &[Figure], Option<&Folder>) -> Document,
     ) -> Result<ExitCode, output::Error> {
+        progress::set_activity("writing the report");
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
             write_checks(folder, identity, &results)?;
@@ -320,6 +319,7 @@ pub(crate) fn tabulate(
     events: Option<&EventFiles<'_>>,
     add_up: impl FnOnce(Records<'_>) -> Result<PlanResults, RunError>,
 ) -> Result<PlanResults, RunError> {
+    progress::set_activity("adding up the runs");
     let Some(folder) = folder else {
         return add_up(&mut records);
     };

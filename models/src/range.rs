@@ -4,6 +4,9 @@ use std::ops::RangeInclusive;
 
 use crate::error::CheckError;
 
+/// The upper limit of a count that the layout of a model's state does not bound. No search ends with a larger one.
+pub(crate) const COUNT_MAX: u32 = 1_000;
+
 /// Fails with [`CheckError::OutOfRange`] unless the value of the option `name` is within `range`.
 pub(crate) fn in_range(
     name: &'static str,

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use crate::engine::SimDuration;
 use crate::event::{Cause, PartitionIndex};
 use crate::history::{Findings, PartitionViolation, Recovery};
+use crate::spec::ADDED_QUIET_TIME_MAX;
 use isrlab_protocol::profile::{Defect, Profile};
 use isrlab_protocol::properties::Property;
 
@@ -42,7 +43,7 @@ pub fn retest_and_lengthen<E>(
 ) -> Result<(Retest, SimDuration), E> {
     match repeat(duration)? {
         Retest::TooShort => {
-            let longer = duration * 2 + quiet_time;
+            let longer = duration * 2 + quiet_time.min(ADDED_QUIET_TIME_MAX);
             Ok((repeat(longer)?, longer))
         }
         retest => Ok((retest, duration)),

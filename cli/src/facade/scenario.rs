@@ -243,9 +243,19 @@ impl Scenario {
     }
 }
 
+/// The most runs of one call. Unlike the command, the library keeps the record of each run in memory.
+const RUNS_MAX: usize = 1_000_000;
+
 /// Validates `plan`, and does all its runs in parallel.
 fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
     plan.check(Control::default())?;
+    if plan.runs() > RUNS_MAX {
+        return Err(Error::Invalid(format!(
+            "there are {} runs; the library does at most {RUNS_MAX}, so use fewer seeds or values, or `isrlab sweep`",
+            plan.runs()
+        )));
+    }
+
     let records = parallel(plan.threads, plan.runs(), |number| {
         let (cell, seed) = plan.run(number);
         run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)

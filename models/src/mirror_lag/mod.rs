@@ -16,7 +16,7 @@ use isrlab_protocol::properties::lag::ReaderProgress;
 use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
 use crate::lag::{self, ComputedLag, LagFault, LagModel, LagOptions};
-use crate::range::narrow;
+use crate::range::{COUNT_MAX, narrow};
 
 mod constants;
 mod describe;
@@ -59,7 +59,7 @@ pub(crate) fn search_all(
     results: &mut SearchResults,
 ) -> Result<(), CheckError> {
     let records = options.records.unwrap_or(DEFAULT_RECORDS);
-    let size = |_: &str| narrow("records", records, 1..=u32::MAX).map(MirrorConstants::no_fault);
+    let size = |_: &str| narrow("records", records, 1..=COUNT_MAX).map(MirrorConstants::no_fault);
     lag::search_all::<MirrorLag>(options, size, search, results)
 }
 

@@ -3,7 +3,7 @@
 use super::{DELETION, FAIL_OVER, ShareConstants};
 use crate::error::CheckError;
 use crate::lag::LagOptions;
-use crate::range::narrow;
+use crate::range::{COUNT_MAX, narrow};
 
 /// The default of `--deliveries` under [`FAIL_OVER`]. With a limit of 2, an available record has had at most one
 /// delivery. So a new leader that resets the delivery count to 1 would pass.
@@ -41,7 +41,7 @@ impl ShareLagOptions {
     pub(super) fn size(&self, condition: &str) -> Result<ShareConstants, CheckError> {
         let has_own_formula = !self.lag.definitions.formulas.is_empty();
         let records = match self.lag.records {
-            Some(records) => narrow("records", records, 1..=u32::MAX)?,
+            Some(records) => narrow("records", records, 1..=COUNT_MAX)?,
             None if has_own_formula && condition == DELETION => RECORDS_UNDER_DELETION,
             None => Self::DEFAULT_RECORDS,
         };
@@ -54,7 +54,7 @@ impl ShareLagOptions {
 
         let writes = self.writes.unwrap_or(ShareConstants::WRITES);
         Ok(ShareConstants {
-            writes: narrow("writes", writes, 1..=u32::MAX)?,
+            writes: narrow("writes", writes, 1..=COUNT_MAX)?,
             deliveries,
             ..ShareConstants::no_fault(records)
         })

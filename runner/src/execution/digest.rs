@@ -10,6 +10,8 @@ pub(crate) struct RunDigest {
     pub seed: u64,
     /// What the run takes from a [`Budget`](super::budget::Budget).
     pub cost: u64,
+    /// The virtual length of the run, with settling.
+    pub settled_ns: u64,
     /// The checks that it violated, even if that is expected or allowed.
     pub violated: Vec<CheckId>,
     /// The checks that [lack a test](lacks_test).

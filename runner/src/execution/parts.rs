@@ -126,9 +126,12 @@ impl<'a, F: Finished> Parts<'a, F> {
 
     /// Reads the saved parts to count their finished runs.
     pub(crate) fn count_resumed(mut self) -> Result<Self, RunError> {
-        for number in 0..self.count() {
-            self.runs_resumed += self.load(number)?.finished.count();
-        }
+        // A plan can have millions of parts, so list the saved ones instead of trying each.
+        let entries = std::fs::read_dir(self.folder).map_err(RunError::io("read", self.folder))?;
+        let saved = entries.filter_map(|entry| self.number_of(&entry.ok()?.path()));
+        let counts = saved.map(|number| Ok(self.load(number)?.finished.count()));
+        self.runs_resumed = counts.sum::<Result<_, RunError>>()?;
+
         // No run is new, but the progress must show the resumed ones.
         self.report(0, 0);
         Ok(self)
@@ -188,6 +191,13 @@ impl<'a, F: Finished> Parts<'a, F> {
     fn path(&self, number: usize) -> PathBuf {
         self.folder
             .join(format!("{}.json", self.first_file + number))
+    }
+
+    /// Returns the number of the part that is saved at `path`, if any.
+    fn number_of(&self, path: &Path) -> Option<usize> {
+        let file: usize = path.file_stem()?.to_str()?.parse().ok()?;
+        let number = file.checked_sub(self.first_file)?;
+        (number < self.count() && self.path(number) == path).then_some(number)
     }
 
     /// Reads a part. Returns an empty one if its file is missing, is damaged, or does not fit the plan.

@@ -9,6 +9,7 @@
 mod command;
 mod file;
 mod find;
+mod size;
 mod worst;
 
 use std::collections::BTreeSet;
@@ -29,13 +30,11 @@ use serde::{Deserialize, Serialize};
 pub use self::command::{options, quoted};
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
+pub(crate) use self::size::RUNS_MAX;
 pub use self::worst::FaultDimension;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
 use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERSION, parallel};
-
-/// The most runs of a plan. A larger plan is refused.
-pub(crate) const RUNS_MAX: usize = 1_000_000_000;
 
 /// The runs of a command. It has no option that only a search or real brokers need.
 ///
@@ -573,7 +572,8 @@ impl Plan {
         ))
     }
 
-    /// Checks the options and every cell, so that a long sweep does not end in an error.
+    /// Checks the options and the cells, so that a long sweep does not end in an error. Of a large grid, it checks a
+    /// sample of the cells.
     ///
     /// # Errors
     /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
@@ -594,13 +594,11 @@ impl Plan {
             }
             check_cell(cell).map(Some)
         };
-        match &self.find {
-            Some(find) => {
-                let ends = self.ends_of_range(find);
-                parallel(self.threads, ends.len(), |index| check(ends[index])).map(drop)
-            }
-            None => parallel(self.threads, self.cells(), check).map(drop),
-        }
+        let cells = match &self.find {
+            Some(find) => self.ends_of_range(find),
+            None => self.cells_to_check(),
+        };
+        parallel(self.threads, cells.len(), |index| check(cells[index])).map(drop)
     }
 
     fn check_options(&self) -> Result<(), RunError> {
@@ -608,7 +606,7 @@ impl Plan {
             .validate(&CheckNames::of_scenario(self.scenario.file()))
             .map_err(RunError::refused)?;
         self.check_axes()?;
-        self.check_run_count()
+        self.check_size()
     }
 
     /// Refuses a key that is varied twice, that `--set` would override, or that has an option of its own.
@@ -647,32 +645,6 @@ impl Plan {
             if key == "compare" {
                 return refuse("compare cannot be varied by --vary; use --profile".to_owned());
             }
-        }
-        Ok(())
-    }
-
-    /// Refuses a plan with no runs or too many, or whose last seed overflows.
-    fn check_run_count(&self) -> Result<(), RunError> {
-        let refuse = |message: String| Err(RunError::refused(message));
-        let runs = self.runs();
-        if !(1..=RUNS_MAX).contains(&runs) {
-            return refuse(format!(
-                "{} points × {} profiles × {} seeds are {runs} runs; the maximum is {RUNS_MAX}",
-                self.points(),
-                self.profiles.len(),
-                self.seeds.count
-            ));
-        }
-
-        let Seeds { first, count } = self.seeds;
-        let last_seed = first.checked_add(count.saturating_sub(1));
-        if last_seed.is_none() {
-            return refuse(format!(
-                "--seed {} with --seeds {}: the last seed would be above {}; use a smaller first seed",
-                self.seeds.first,
-                self.seeds.count,
-                u64::MAX
-            ));
         }
         Ok(())
     }

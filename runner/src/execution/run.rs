@@ -300,6 +300,7 @@ impl RunRecord {
         RunDigest {
             seed: self.seed,
             cost: self.cost,
+            settled_ns: self.settled_ns,
             violated: violated.map(|check| check.id.clone()).collect(),
             untested: untested.map(|check| check.id.clone()).collect(),
             values: values.collect(),

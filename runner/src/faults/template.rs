@@ -6,7 +6,7 @@ use isrlab_scenarios::file::{
 };
 use isrlab_scenarios::{Expectation, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::spec::{Arrivals, ClusterSpec};
+use isrlab_sim::spec::{ADDED_QUIET_TIME_MAX, Arrivals, ClusterSpec};
 
 /// The default of `fuzz.length.max`, the length of the longest fault.
 const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
@@ -91,7 +91,7 @@ pub(crate) fn duration(
     {
         quiet_time = quiet_time.max(spec.reconnect_time() * 2);
     }
-    SimDuration::from_secs((end + restart + quiet_time).as_secs())
+    SimDuration::from_secs((end + restart + quiet_time.min(ADDED_QUIET_TIME_MAX)).as_secs())
 }
 
 /// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.

@@ -3,8 +3,7 @@
 //! A *send* is one arrival of records at a producer. Each send costs simulation time. For example, 100 sends per
 //! second of 1,000 records carry the same bytes as 100,000 sends of one record.
 
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::spec::{Arrivals, ClusterSpec, ProducerSpec};
+use isrlab_sim::spec::{Arrivals, ClusterSpec};
 
 use crate::file::{Producer, Rate, ScenarioFile};
 
@@ -20,7 +19,7 @@ pub(crate) fn note(file: &ScenarioFile, spec: &ClusterSpec) -> Option<String> {
     let total: f64 = spec
         .producers
         .iter()
-        .map(|producer| sends(producer, spec))
+        .map(|producer| producer.arrivals.count_until(spec.end_of_load()))
         .sum();
     if total <= SENDS_MAX {
         return None;
@@ -43,25 +42,6 @@ pub(crate) fn note(file: &ScenarioFile, spec: &ClusterSpec) -> Option<String> {
          fewer, larger sends carry the same bytes, but have other latencies: {advice}",
         total / 1e6
     ))
-}
-
-/// Returns about how often a producer sends during the load. A ramp counts with its highest rate.
-fn sends(producer: &ProducerSpec, spec: &ClusterSpec) -> f64 {
-    let (until, active_share) = match producer.arrivals {
-        Arrivals::Recorded { ref arrivals } => return arrivals.len() as f64,
-        Arrivals::OnOff { on, off, until, .. } => {
-            (until, on.as_nanos() as f64 / (on + off).as_nanos() as f64)
-        }
-        Arrivals::Constant { until, .. }
-        | Arrivals::Poisson { until, .. }
-        | Arrivals::Paused { until, .. }
-        | Arrivals::Ramp { until, .. } => (until, 1.0),
-    };
-
-    let start = producer.arrivals.start();
-    let end = until.unwrap_or(SimTime::MAX).min(spec.end_of_load());
-    let seconds = (end.max(start) - start).as_nanos() as f64 / 1e9;
-    producer.arrivals.rate() * seconds * active_share
 }
 
 /// Returns the `--set` options that make the sends of a producer larger by a power of ten.

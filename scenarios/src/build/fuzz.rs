@@ -12,8 +12,10 @@ use crate::text::diagnostic::Problem;
 
 /// The shortest time in which random faults can start.
 const DURATION_MIN: SimDuration = SimDuration::from_secs(1);
+/// The upper limit of `length.max`. A run lasts until its faults have ended.
+const LENGTH_MAX: SimDuration = SimDuration::from_secs(86_400);
 
-/// Refuses a run that is too short for faults, and each of the `kinds` that does not fit the cluster.
+/// Refuses a run that is too short for faults, faults that are too long, and each of the `kinds` that does not fit the cluster.
 pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Problem> {
     let Blueprint { file, root, .. } = blueprint;
     let Some(table) = &file.fuzz else {
@@ -25,6 +27,10 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     }
 
     let at = root.entry("fuzz");
+    if table.length_max.is_some_and(|length| length.0 > LENGTH_MAX) {
+        return at.refuse("length.max", "is too long", "at most 1d");
+    }
+
     let is_random_cluster = table.random_cluster == Some(true);
     let is_safe = table.safe != Some(false);
     // A test loses one disk of the user's own cluster, whatever its settings are.

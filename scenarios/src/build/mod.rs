@@ -49,6 +49,7 @@ mod sweep;
 mod throttle;
 mod timestamps;
 mod topics;
+mod work;
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -235,6 +236,7 @@ impl Blueprint {
             let at = self.location_of_key(&error.key);
             Problem::new(at.span, &error.key, error.message).accepted(error.accepted)
         })?;
+        work::check(self, &spec)?;
         fuzz::check(self, &spec)?;
         Ok(spec)
     }

@@ -50,6 +50,10 @@ const SYN_WAIT_MAX: SimDuration = SimDuration::from_secs(14);
 /// The upper bound of [`ClusterSpec::settling_limit`].
 pub const SETTLING_MAX: SimDuration = SimDuration::from_secs(3_600);
 
+/// The longest [quiet time](ClusterSpec::quiet_time) that isrlab adds to a load of its own choice. A timeout can be set
+/// to never expire. Such a run ends, and has not tested the recovery.
+pub const ADDED_QUIET_TIME_MAX: SimDuration = SimDuration::from_secs(7_200);
+
 /// A broker's start-up time differs from the typical time by up to this percentage. The value is assumed, not measured.
 const STARTUP_SPREAD_PERCENT: u32 = 25;
 
@@ -812,6 +816,30 @@ impl Arrivals {
             } => until.is_none() && start + over <= time,
             Arrivals::OnOff { .. } | Arrivals::Recorded { .. } => false,
         }
+    }
+
+    /// Returns about how many arrivals there are up to `end`. A ramp counts with its highest rate.
+    pub fn count_until(&self, end: SimTime) -> f64 {
+        let (until, per_second) = match *self {
+            Arrivals::Recorded { ref arrivals } => return arrivals.len() as f64,
+            Arrivals::OnOff {
+                on,
+                off,
+                first,
+                interval,
+                until,
+            } => {
+                let per_burst = (on - first).as_nanos().div_ceil(interval.as_nanos());
+                (until, 1e9 * per_burst as f64 / (on + off).as_nanos() as f64)
+            }
+            Arrivals::Constant { until, .. }
+            | Arrivals::Poisson { until, .. }
+            | Arrivals::Paused { until, .. }
+            | Arrivals::Ramp { until, .. } => (until, self.rate()),
+        };
+
+        let length = until.map_or(end, |until| until.min(end)) - self.start();
+        per_second * length.as_nanos() as f64 / 1e9
     }
 
     /// Returns the arrivals per second. This is the peak rate for bursts and ramps, and the mean rate otherwise.

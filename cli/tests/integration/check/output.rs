@@ -197,7 +197,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
         ),
         (
             "share-lag --records 0",
-            "--records 0 is out of range; accepted are 1 to 4294967295",
+            "--records 0 is out of range; accepted are 1 to 1000",
         ),
         (
             "isr --lag 0",
@@ -499,8 +499,7 @@ fn a_ticket_selects_its_model() {
 fn a_huge_number_of_records_is_incomplete() {
     for model in ["mirror-lag", "share-lag"] {
         let (code, out, _) = run(&format!(
-            "{model} --records {} --max-states 300 --allow all",
-            u32::MAX
+            "{model} --records 1000 --max-states 300 --allow all"
         ));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{out}");
         assert!(!out.contains('✓') && !out.contains("Use "), "{out}");

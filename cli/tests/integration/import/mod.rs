@@ -3,6 +3,7 @@
 mod harmful_edits;
 mod hostile;
 mod inputs;
+mod limits;
 mod logs;
 mod overrides;
 mod public_files;

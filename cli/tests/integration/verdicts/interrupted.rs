@@ -82,7 +82,7 @@ mod unix {
             "small.toml",
             "--no-files",
             "--duration",
-            "10000h",
+            "1000h",
             "--seeds",
             "40",
             "--threads",

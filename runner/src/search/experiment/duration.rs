@@ -3,10 +3,16 @@
 
 use itertools::Itertools;
 
+use crate::execution::budget::COST_MAX;
 use crate::{Budget, Explanation, Fact, PlanResults, Repeating};
 
 /// The most runs that a command can have and still get a suggested duration. Testing a duration repeats every run.
 const TESTED_RUNS_MAX: usize = 100;
+/// A duration that is more than this many times the length of a run is tested only if that is cheap. A fault that ends
+/// much later was probably meant to outlast the run.
+const GROWTH_MAX: f64 = 20.0;
+/// Runs with this cost in all take a fraction of a second.
+const CHEAP_COST_MAX: u64 = COST_MAX / 16;
 
 impl PlanResults {
     /// Adds a duration to the checks of runs that were cut short, if a duration is found that is enough for all
@@ -41,6 +47,15 @@ impl PlanResults {
         let cut_short = cut_short.collect_vec();
         let candidates = cut_short.iter().map(|(_, run)| run.longer_duration_s);
         let seconds = candidates.collect::<Option<Vec<_>>>()?.into_iter().max()?;
+
+        // The work of a run grows with its length, so a hopeless test need not start.
+        let (first_cell, first_run) = cut_short[0];
+        let growth = seconds as f64 * 1e9 / first_run.settled_ns.max(1) as f64;
+        let run_count = plan.runs() as u64 * plan.trial.map_or(1, |seeds| seeds.count);
+        let total_cost = growth * (first_run.cost * run_count) as f64;
+        if growth > GROWTH_MAX && total_cost > CHEAP_COST_MAX as f64 {
+            return None;
+        }
         let option = [("duration".to_owned(), format!("{seconds}s"))];
 
         // Repeat all runs, because `--duration` applies to all of them. A run that was long enough can now reach a
@@ -58,7 +73,6 @@ impl PlanResults {
         }
 
         // Start with the first run that was cut short. If the duration is still too short, that run usually shows it.
-        let (first_cell, first_run) = cut_short[0];
         runs.sort_by_key(|(cell, seed)| (cell.number, *seed) != (first_cell, first_run.seed));
         let (first, others) = runs.split_at(1);
         if budget
