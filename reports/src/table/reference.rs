@@ -25,8 +25,8 @@ const INTRODUCTION: &str = "\
 isrlab writes its results as CSV files. Start with `summary.csv`, which has one row of [metrics](#metrics) for each run.
 To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` for each replica.
 
-`isrlab replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv`, `producers.csv`, `formulas.csv`, `checks.csv`, `cells.csv`, `differences.csv`, `effects.csv` and `map.csv`. `worst` writes `worst.csv` and `checks.csv`, and `fuzz` only `checks.csv`.
-`sweep --find` writes `thresholds.csv` in place of `differences.csv`, `effects.csv` and `map.csv`.
+`replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv` and the tables below it, except `worst.csv`. With `--find`, `thresholds.csv` replaces `differences.csv`, `effects.csv` and `map.csv`.
+`worst` writes `worst.csv` and `checks.csv`, and `fuzz` only `checks.csv`.
 They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that starts with `=`, `+`, `-` or `@`, even after apostrophes or spaces, gets an apostrophe before it, so that a spreadsheet does not run it as a formula.
 A negative number gets none. To restore such a text, remove its first apostrophe.
@@ -37,7 +37,7 @@ A rule's parameter is empty under a profile without that rule, except in `differ
 The column `cell` numbers the combinations of a profile and those values.
 
 `manifest.json` lists the files of a folder. It also has the `command` that repeats them, the `exit_code`, and the `seeds` that ran.
-`plan.json` has the inputs, from which [`isrlab replay FOLDER`](../guides/replay.md#repeat-a-result) repeats the command. Of the files of `--properties`, it has only the simulated values and the names of unused settings.
+`plan.json` has the inputs for [repeating it](../guides/replay.md#repeat-a-result). Of the files of `--properties`, it has only the simulated values and the names of unused settings.
 
 ## Existing files
 
@@ -55,7 +55,7 @@ const COORDINATES: [&str; 3] = ["time_ms", "topic", "partition"];
 const METRICS_INTRODUCTION: &str = "
 ## Metrics
 
-A metric is one number about a run. You can plot it in a sweep, or limit it in an expectation such as `produce_wait_ms_max <= 10s`.
+A metric is one number about a run, which a sweep can plot and an expectation can limit.
 
 Each metric is read either at `duration`, when the load stops, or after the cluster has [settled](verdicts.md#runs-settle). \"The end\" means that time.
 The time of something that never happened has no value.
@@ -67,8 +67,8 @@ const EVENTS_INTRODUCTION: &str = "
 
 These are the rows of `events.csv`. Some fields need an explanation:
 
-- `replicas` lists those that left or joined, separated by `;`. Each looks like `broker=2 cause=lag-time known_leo=40 since_caught_up_ms=20000`. `isr_changes.csv` has these values as columns.
-- `by` is `leader` if the leader made the change. Otherwise it says what the controller did, such as `fence`.
+- `replicas` lists those that left or joined, separated by `;`. Each looks like `broker=2 cause=lag-time known_leo=40 since_caught_up_ms=20000`.
+- `by` is as in `isr_changes.csv`.
 - `unclean` says that the new leader may lack committed records. If only a known bug made it eligible, `defect` names that bug.
 - A broker that `is_starting` accepts no connections yet.
 - `epoch` and `epoch_on_leader` are the leader epochs of the differing records.
@@ -121,7 +121,7 @@ fn section(TableDefinition { name, doc, columns }: TableDefinition) -> String {
         .take_while(|column| COORDINATES.contains(&column.name.as_str()));
     let leading = leading.map(|column| code(&column.name)).collect_vec();
     if !leading.is_empty() {
-        text += &format!(" Rows have {} and these columns.", leading.join(", "));
+        text += &format!(" It also has {}.", leading.join(", "));
     }
 
     let rows = columns

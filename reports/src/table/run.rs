@@ -90,7 +90,7 @@ struct IncidentRow {
     from_ms: MillisCell,
     /// Its start and end.
     until_ms: MillisCell,
-    /// The ids of the brokers that stopped, paused or were fenced.
+    /// The brokers that stopped, paused or were fenced.
     brokers: String,
     /// Number of partitions that it affected.
     partitions: usize,
@@ -104,11 +104,11 @@ struct IncidentRow {
     produce_errors: u64,
     /// Kafka's names for these errors.
     produce_error_names: String,
-    /// Acknowledged records that are not in the final log.
+    /// The [metrics](#metrics), within the period.
     records_lost: u64,
     /// The causes of the losses.
     loss_causes: String,
-    /// Records that were appended twice.
+    /// The [metrics](#metrics), within the period.
     records_duplicated: u64,
 }
 
@@ -141,13 +141,11 @@ pub(crate) struct IsrRow<'a> {
     since_caught_up_ms: String,
     /// `leader`, or what the controller did, such as `fence`.
     by: String,
-    /// Always `confirmed` in a simulation. `isrlab logs` also has `written`, `proposed`, `refused`,
-    /// and `implied` for a change that happened at an unknown time before `time_ms`.
+    /// Always `confirmed` in a simulation. `isrlab logs` has [other values](limits.md#logs).
     status: &'a str,
 }
 
-/// One row is one replica of one partition, the leader included, every `sample.every`.
-/// Samples miss short removals from the ISR. `isr_changes.csv` has all of them.
+/// One row is one replica of one partition, the leader included, every `sample.every`. Samples miss short removals from the ISR.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "timeline")]
 struct TimelineRow<'a> {
@@ -189,7 +187,7 @@ struct LatencyRow {
     latency_ms: Option<MillisCell>,
     /// The number of records.
     records: u64,
-    /// The cumulative distribution function (CDF): the fraction of all records that were acknowledged within `latency_ms`.
+    /// The fraction of all records that were acknowledged within `latency_ms`.
     /// It ends below 1 if some never were. The percentiles in `summary.csv` then differ from it, because they count a long wait for an error as a latency.
     cumulative_fraction: Option<Digits>,
 }
@@ -257,15 +255,15 @@ struct LagRow<'a> {
     progress_age_ms: Option<i64>,
     /// Records copied, accepted or rejected since time 0.
     processed_records: u64,
-    /// The end offset from which the reported lag was computed. The four inputs are empty for a sum.
+    /// The [inputs](scenarios.md#expressions) of the reported lag; empty for a sum. For `flushed`, `lro` is the flushed offset.
     end_offset: Option<i64>,
-    /// A mirror's last replicated offset at that time. For `flushed`, the flushed offset.
+    /// The [inputs](scenarios.md#expressions) of the reported lag; empty for a sum. For `flushed`, `lro` is the flushed offset.
     lro: Option<i64>,
-    /// A share group's start offset, as read from the share coordinator.
+    /// The [inputs](scenarios.md#expressions) of the reported lag; empty for a sum. For `flushed`, `lro` is the flushed offset.
     start_offset: Option<i64>,
-    /// A share group's finished records from that start offset on.
+    /// The [inputs](scenarios.md#expressions) of the reported lag; empty for a sum. For `flushed`, `lro` is the flushed offset.
     delivery_complete_count: Option<i64>,
-    /// For a share group, the log start offset, as read together with the end offset.
+    /// The [inputs](scenarios.md#expressions) of the reported lag; empty for a sum. For `flushed`, `lro` is the flushed offset.
     log_start_offset: Option<i64>,
 }
 

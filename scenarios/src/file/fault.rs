@@ -29,13 +29,17 @@ pub struct Fault {
     /// Time of the first occurrence; before the end of the run.
     pub at: Duration,
     /// The fault waits for the first such event from `at` on. Without such an event it never
-    /// happens. `broker = "subject"` names the broker that the event is about: the follower that
+    /// happens.
+    ///
+    /// `broker = "subject"` names the broker that the event is about: the follower that
     /// joins or leaves, the new or appending leader, the truncating, fenced or registered broker,
     /// or an added (or else removed) replica. Default: no event.
     pub after: Option<FaultTrigger>,
     /// Time from the event in `after` to the fault. Default: no delay.
     pub delay: Option<Duration>,
-    /// Delays the start randomly by up to this time. Without it, the fault starts at the same time in every
+    /// Delays the start randomly by up to this time.
+    ///
+    /// Without it, the fault starts at the same time in every
     /// run. Default: `"0s"`.
     pub spread: Option<Duration>,
     /// Repeat interval, counted from `at`.
@@ -101,7 +105,9 @@ pub struct Fault {
     /// It replaces `topic`, `partition` and `replicas`. Default: none.
     pub file: Option<String>,
     /// A broker that gets a replica of each partition of `topic`, or of all topics. With `remove`,
-    /// it takes the place of that broker. Partitions that have it already are skipped. Default:
+    /// it takes the place of that broker.
+    ///
+    /// Partitions that have it already are skipped. Default:
     /// none.
     pub add: Option<i32>,
     /// A broker that loses its replicas of `topic`, or else of all topics. Without `add`, that lowers

@@ -28,7 +28,9 @@ pub enum FaultKind {
     #[schemars(extend("x-clause" = "{broker} pauses"))]
     Pause,
     /// The process of a broker is killed. Its connections close, its logs keep all records, and its
-    /// high watermarks fall back to their last checkpoint. It stays down until its restart.
+    /// high watermarks fall back to their last checkpoint.
+    ///
+    /// It stays down until its restart.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} crashes"))]
     Crash,
@@ -37,6 +39,7 @@ pub enum FaultKind {
     #[schemars(extend("x-clause" = "{broker} loses power"))]
     PowerLoss,
     /// Like `crash`, but the broker starts again with empty logs and a new directory id.
+    ///
     /// A stopped broker loses its disk too, and this fault's `restart.after` replaces its planned restart.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} loses its disk"))]
@@ -58,7 +61,9 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["how"]))]
     #[schemars(extend("x-clause" = "the controller is down"))]
     ControllerFailover,
-    /// The network splits, so two groups of nodes cannot reach each other. After the fault, each connection waits for TCP
+    /// The network splits, so two groups of nodes cannot reach each other.
+    ///
+    /// After the fault, each connection waits for TCP
     /// to retransmit; see `partition.packets`.
     #[schemars(extend("x-requires" = ["for", "from"], "x-allows" = ["to", "both.ways"]))]
     Partition,
@@ -69,7 +74,9 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["client.broker", "client.producer", "server.broker", "broker"]))]
     LinkDelay,
     /// Each message between two brokers, or between a broker and the controller, is delayed by a random time. The
-    /// delays are log-normal, with the median `extra` and a sigma of 1.5. So one in a hundred exceeds 33 times
+    /// delays are log-normal, with the median `extra` and a sigma of 1.5.
+    ///
+    /// So one in a hundred exceeds 33 times
     /// `extra`. None lasts beyond the end of the fault.
     #[schemars(extend("x-requires" = ["for", "extra"]))]
     LinkJitter,

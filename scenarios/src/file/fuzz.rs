@@ -34,7 +34,9 @@ pub struct Fuzz {
     pub length_max: Option<NonZeroDuration>,
     /// Whether faults can follow events, with the key `after`. Default: `true`.
     pub triggers: Option<bool>,
-    /// Whether to skip faults that Kafka does not promise to survive. Then nobody asks for an unclean election, and
+    /// Whether to [skip faults](../guides/fuzzing.md#skipped-faults) that Kafka does not promise to survive.
+    ///
+    /// Then nobody asks for an unclean election, and
     /// random clusters use `acks=all`. If a broker loses data, fewer than `min.insync.replicas`
     /// brokers crash in that run, and no reassignment is cancelled. No broker loses data if the
     /// settings switch off the eligible leader replicas that the version has by default. Default:

@@ -96,7 +96,9 @@ pub struct ScenarioFile {
     /// Events at exactly this time still count.
     pub duration: NonZeroDuration,
     /// Whether the scenario is meant to end early, for example during an outage or a reassignment. It is then
-    /// not reported as [cut short](verdicts.md#runs-settle). A time that has not ended stays a lower bound.
+    /// not reported as [cut short](verdicts.md#runs-settle).
+    ///
+    /// A time that has not ended stays a lower bound.
     /// Default: `false`.
     #[serde(rename = "open.ended")]
     pub open_ended: Option<bool>,
@@ -109,7 +111,9 @@ pub struct ScenarioFile {
     #[schemars(extend("x-one-or-many" = true))]
     pub compare: Vec<ProfileName>,
     /// Violations that do not fail a run, as with [`--allow`](verdicts.md#require-and-allow):
-    /// causes, properties, or `PROPERTY:CAUSE`. Also unused settings and parts, such as `fault.crash`. Default: none.
+    /// causes, properties, or `PROPERTY:CAUSE`.
+    ///
+    /// Also unused settings and parts, such as `fault.crash`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub allow: Vec<String>,
@@ -134,7 +138,9 @@ pub struct ScenarioFile {
     #[serde(rename = "outage.threshold")]
     pub outage_threshold: Option<NonZeroDuration>,
     /// The reported lag of a mirror or share group is wrong while it differs from the backlog by more than this many
-    /// records. `reported_lag_wrong_ms` measures that time. Default: `100`.
+    /// records.
+    ///
+    /// `reported_lag_wrong_ms` measures that time. Default: `100`.
     #[serde(rename = "lag.tolerance")]
     pub lag_tolerance: Option<u32>,
     /// With `random`, the seed decides when each [periodic timer](limits.md#timers) first fires. With
@@ -154,7 +160,9 @@ pub struct ScenarioFile {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = BROKERS_MAX), inner(pattern(NAME_PATTERN)))]
     pub racks: Vec<String>,
-    /// The voters of the [controller quorum](../guides/scenario.md#the-controller-quorum). A broker's id
+    /// The voters of the [controller quorum](../guides/scenario.md#the-controller-quorum).
+    ///
+    /// A broker's id
     /// is a combined node, `"rack a"` a dedicated voter there, and `"controller"` one in no rack.
     ///
     /// Profiles with ZooKeeper ignore them. Default: one controller in no rack.

@@ -24,10 +24,10 @@ pub(crate) const PRODUCERS_MAX: usize = 100_000;
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields, title = "[[producer]]")]
 pub struct Producer {
-    /// Unique name of the producer. Clones are called `NAME-0`, `NAME-1`, ….
+    /// Unique name of the producer.
     #[schemars(pattern(NAME_PATTERN))]
     pub name: String,
-    /// Number of clones, each with the full `rate`. Default: one producer called `NAME`.
+    /// Number of clones, each with the full `rate`. They are called `NAME-0`, `NAME-1`, …. Default: one producer called `NAME`.
     #[schemars(range(min = 1, max = PRODUCERS_MAX))]
     pub count: Option<usize>,
     /// The topic that it writes to. Default: the only topic.

@@ -31,7 +31,9 @@ pub struct Rule {
     /// A formula for the lag of mirrors or share groups, such as `end_offset - lro - 1`. Only `name`,
     /// `about` and `parameters` can go with it. Default: the table is an ISR rule.
     pub lag: Option<String>,
-    /// The built-in rule that yours changes. It makes each decision that you leave out, and resets the
+    /// The built-in rule that yours changes.
+    ///
+    /// It makes each decision that you leave out, and resets the
     /// followers' state after an election. On top of a Kafka version, it replaces that version's rule, whatever
     /// `fixed` says.
     /// Default: the rule of the profile that yours runs on, or else `"equal-leo"`.

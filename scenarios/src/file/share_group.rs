@@ -35,7 +35,9 @@ pub struct ShareGroup {
     /// pause.
     #[serde(rename = "fetch.interval")]
     pub fetch_interval: Option<NonZeroDuration>,
-    /// Number of records in one poll. A poll exceeds it to complete a producer's batch, unless
+    /// Number of records in one poll.
+    ///
+    /// A poll exceeds it to complete a producer's batch, unless
     /// `share.acquire.mode` is `record_limit`. Default: `500`.
     #[serde(rename = "max.poll.records")]
     #[schemars(range(min = 1))]
@@ -130,6 +132,7 @@ pub struct ShareGroup {
     #[schemars(length(max = TABLES_MAX))]
     pub alter_to: Vec<i64>,
     /// Replaces the profile's choice of these two bugs of Kafka 4.0 and 4.1.
+    ///
     /// `start-offset-moves-back` (Kafka 4.0 and 4.1): the start offset moves back after the log
     /// start has passed acquired records. `loses-acquired` (4.0): acquired records are lost when
     /// another leader takes over. Default: those of the profile.

@@ -29,7 +29,9 @@ pub struct Topic {
     /// All topics together have at most 100000. Default: 1, or as many as `replicas` has lists.
     #[schemars(range(min = 1, max = PARTITIONS_MAX))]
     pub partitions: Option<usize>,
-    /// Number of replicas of each partition. Leaders are assigned round-robin by broker id. The
+    /// Number of replicas of each partition.
+    ///
+    /// Leaders are assigned round-robin by broker id. The
     /// followers are the brokers after the leader, shifted by one in each round. Default: set by
     /// `replicas`.
     #[serde(rename = "replication.factor")]
@@ -55,7 +57,9 @@ pub struct Topic {
     /// `[settings]`.
     #[serde(rename = "retention.bytes")]
     pub retention_bytes: Option<Bytes<-1, { i64::MAX }>>,
-    /// Retention deletes segments whose largest timestamp is older; -1 for no limit. Without
+    /// Retention deletes segments whose largest timestamp is older; -1 for no limit.
+    ///
+    /// Without
     /// timestamps, and before 0.10.1, its last append counts. If the scenario sets a retention
     /// time, the records of `size` are spread evenly over it; otherwise they are new at time 0.
     /// Default: from `[settings]`.

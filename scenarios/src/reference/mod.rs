@@ -27,6 +27,8 @@ Keys have Kafka's names where Kafka has one, with or without quotes. A *fitted* 
 
 ## Values
 
+The tables give each key's type in italics, and then its default. They omit the type if the default shows it. A key that ends in `.ms` has the type *milliseconds*.
+
 | type | form |
 | --- | --- |
 | duration | `"1.5s"` or `"1.5 s"`, in ns, us, ms, s, m, h or d. Times count from the start of the run. |
@@ -36,19 +38,37 @@ Keys have Kafka's names where Kafka has one, with or without quotes. A *fitted* 
 | buffer | A size, or -1 for the operating system's limit of 3 MiB. |
 | bandwidth | An integer of bytes per second, `"125MB/s"` or `"10Gbit/s"`. |
 | rate | `"5000/s"`, or in bytes `"150MB/s"`. |
-| id | The id of a broker, as an integer. |
-| `latest`, `earliest` | One of the listed words, in quotes. |
 | array | `[1, 2]`. A type followed by "or array" takes one value or several. |
 "#;
 
 /// The beginnings of the keys that script an exact run. The page only names them.
-const SCRIPT_KEYS: [&str; 5] = [
+const SCRIPT_KEYS: [&str; 11] = [
+    "alter.",
+    "describe.gap",
     "earlier.",
+    "fail.overs",
+    "fetch.records",
     "fetches",
     "first.fetch",
     "heartbeat.phase",
     "isr.check.first",
+    "log.start.",
+    "state.version",
 ];
+
+/// The kinds of fault that script one step of an exact run. The page only names them.
+const SCRIPT_KINDS: [&str; 7] = [
+    "delete-checkpoints",
+    "empty-isr-change",
+    "heartbeat",
+    "lag-timeout",
+    "metadata-refresh",
+    "offload-records",
+    "session-expiry",
+];
+
+/// The defaults that only say that a key can be left out.
+const NO_DEFAULT: [&str; 2] = ["none", "nothing"];
 
 /// The most choices that a row lists. Longer enumerations, those of faults and defects, have tables of their own.
 const CHOICES_MAX: usize = 20;
@@ -90,6 +110,34 @@ fn type_name(key: SchemaNode) -> String {
     }
 }
 
+/// Returns the type of a key and its default. Leaves out a type that the name or the default shows.
+fn value_cell(name: &str, key: SchemaNode) -> String {
+    let default = key.default_text().unwrap_or("required");
+    if name == KIND {
+        return default.into();
+    }
+
+    let type_name = type_name(key);
+    let is_evident = match type_name.as_str() {
+        "boolean" | "duration" | "integer" | "string" => {
+            let literal = default.strip_prefix('`').unwrap_or_default();
+            literal.starts_with(|c: char| c == '"' || c.is_ascii_digit())
+                || ["true`", "false`"]
+                    .iter()
+                    .any(|word| literal.starts_with(word))
+        }
+        "milliseconds" => name.ends_with(".ms"),
+        _ => false,
+    };
+    if is_evident {
+        default.into()
+    } else if NO_DEFAULT.contains(&default) {
+        format!("*{type_name}*")
+    } else {
+        format!("*{type_name}*; {default}")
+    }
+}
+
 /// Returns the title of an earlier table that has this key with the same meaning.
 fn described_in(title: &str, name: &str, key: SchemaNode) -> Option<&'static str> {
     SchemaNode::tables()
@@ -121,29 +169,25 @@ fn append_keys(page: &mut String, table: SchemaNode) {
             continue;
         }
 
-        if starts_with(&SCRIPT_KEYS) {
+        if name == "name" && key.default_text().is_none() {
+            *page += "Each has a unique `name`.\n";
+        } else if starts_with(&SCRIPT_KEYS) {
             scripted.push(name);
         } else if let Some(earlier) = described_in(title, name, key)
             && key.default_text().is_some()
         {
             repeated.push((earlier, name));
         } else {
-            let value = if name == KIND {
-                "see below".into()
-            } else {
-                type_name(key)
-            };
-            let default = key.default_text().unwrap_or("required");
-            rows.push([code(name), value, default.into(), key.summary().into()]);
+            rows.push([code(name), value_cell(name, key), key.summary().into()]);
         }
     }
 
-    *page += &markdown::table(["key", "type", "default", "meaning"], rows);
-    for (earlier, names) in repeated.into_iter().into_group_map().into_iter().sorted() {
-        *page += &format!(
-            "\nIt also takes {}, as described under `{earlier}`.\n",
-            code_list(names)
-        );
+    *page += &markdown::table(["key", "value", "meaning"], rows);
+    if !repeated.is_empty() {
+        let groups = repeated.into_iter().into_group_map().into_iter().sorted();
+        let mut groups =
+            groups.map(|(earlier, names)| format!("{} as in `{earlier}`", code_list(names)));
+        *page += &format!("\nIt also takes {}.\n", groups.join("; and "));
     }
     if !scripted.is_empty() {
         *page += &format!(
@@ -164,16 +208,27 @@ fn append_table(page: &mut String, table: SchemaNode) {
     *page += &format!("\n## {heading}\n\n{}\n", table.summary());
     append_keys(page, table);
 
-    let kinds = table.kinds().map(|kind| {
+    let (scripted, kinds): (Vec<_>, Vec<_>) = table
+        .kinds()
+        .partition(|kind| SCRIPT_KINDS.contains(&kind.text("const")));
+    let kinds = kinds.into_iter().map(|kind| {
         let name = code_list(kind.strings("const"));
-        let required = code_list(kind.strings("x-requires"));
-        let optional = code_list(kind.strings("x-allows"));
-        [name, required, optional, kind.summary().into()]
+        let required = kind
+            .strings("x-requires")
+            .into_iter()
+            .map(|key| format!("**{}**", code(key)));
+        let optional = kind.strings("x-allows").into_iter().map(code);
+        [
+            name,
+            required.chain(optional).join(", "),
+            kind.summary().into(),
+        ]
     });
-    *page += &markdown::table(
-        ["`kind`", "required keys", "optional keys", "meaning"],
-        kinds,
-    );
+    *page += &markdown::table(["`kind`", "keys (**required**)", "meaning"], kinds);
+    if !scripted.is_empty() {
+        let names = code_list(scripted.iter().map(|kind| kind.text("const")));
+        *page += &format!("\nThe schema describes the kinds for scripted runs: {names}.\n");
+    }
 }
 
 /// Returns the keys of a table such as `[settings]`, each with its meaning and default.

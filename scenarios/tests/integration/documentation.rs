@@ -16,17 +16,13 @@ fn every_property_and_cause_is_documented() {
     use isrlab_sim::event::Cause;
     let page = include_str!("../../../docs/reference/guarantees.md");
     let mut text = page[..page.find("-->").unwrap()].to_owned()
-        + "-->\n\n| guarantee | statement | tested if |\n|---|---|---|\n";
+        + "-->\n\n| guarantee | statement |\n|---|---|\n";
     let mut self_checks = Vec::new();
     for property in Property::ALL {
         if property.is_self_check() {
             self_checks.push(format!("`{}`", property.name()));
         } else {
-            text += &format!(
-                "| `{}` | {property} | {} |\n",
-                property.name(),
-                property.premise()
-            );
+            text += &format!("| `{}` | {property} |\n", property.name());
         }
     }
     text += &format!("\nThe self-checks are {}.\n", self_checks.join(", "));

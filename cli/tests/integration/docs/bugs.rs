@@ -23,7 +23,6 @@ struct Bug {
     /// Starts with its kind, such as "Loss:".
     effect: String,
     needs: String,
-    found_by: String,
     is_known: bool,
     fix_tested: String,
 }
@@ -31,7 +30,7 @@ struct Bug {
 impl Bug {
     fn parse(row: &str) -> Bug {
         let cells: Vec<&str> = row.trim_matches('|').split('|').map(str::trim).collect();
-        let [link, effect, needs, _versions, found_by, known, fix_tested] = cells[..] else {
+        let [link, effect, needs, _versions, _found_by, known, fix_tested] = cells[..] else {
             panic!("a row needs seven cells: {row}");
         };
         let (name, target) = link.split_once("](").unwrap();
@@ -40,7 +39,6 @@ impl Bug {
             page: linked_text(target.trim_end_matches(')')),
             effect: effect.to_owned(),
             needs: needs.to_owned(),
-            found_by: found_by.to_owned(),
             is_known: known != "not found",
             fix_tested: fix_tested.to_owned(),
         }
@@ -48,11 +46,6 @@ impl Bug {
 
     fn has_command(&self) -> bool {
         self.page.contains(" --kafka 4.") || self.page.contains("/findings/run ")
-    }
-
-    /// Whether the simulator or a model found this bug.
-    fn is_found_by_isrlab(&self) -> bool {
-        ["simulator", "model"].contains(&self.found_by.as_str())
     }
 
     /// Whether one command makes Kafka lose acknowledged records, without a failed disk.
@@ -317,7 +310,6 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
 
     let losses = count(Bug::is_worst_loss);
     let repeatable_known = count(|bug| bug.is_known && bug.has_command());
-    let found_by_isrlab = count(|bug| bug.is_found_by_isrlab() && bug.has_command());
 
     let in_list = [
         format!("lists {listed} bugs, ordered by harm. You can reproduce {repeatable} of them"),
@@ -327,7 +319,6 @@ fn the_numbers_of_bugs_are_those_of_the_list() {
     let in_readme = [
         format!("[{repeatable} bugs]({LIST})"),
         format!("{losses} of them lose records without a failed disk"),
-        format!("The simulator or a model found {found_by_isrlab} of the {repeatable} bugs"),
         format!("At least {repeatable_known} were partly or fully known"),
     ];
 
@@ -401,11 +392,6 @@ fn the_range_of_errors_is_that_of_the_twenty_runs() {
     ];
     assert_says("README.md", &claims);
     assert_says("docs/findings/validation.md", &claims);
-}
-
-#[test]
-fn the_readme_has_fewer_than_900_words() {
-    assert!(read("README.md").split_whitespace().count() < 900);
 }
 
 #[track_caller]

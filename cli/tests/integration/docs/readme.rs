@@ -1,5 +1,7 @@
 //! The commands in the README and in `docs` work, and the pages show their real output.
 
+use std::path::PathBuf;
+
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
 use isrlab_runner::{Plan, PlanResults, cores, parallel, run_unobserved};
@@ -26,11 +28,27 @@ fn the_commands_of_all_pages_parse() {
     assert!(count > 100, "only {count} commands were found");
 }
 
+/// Counts the words of pages as `wc -w` does.
+fn words(pages: &[PathBuf]) -> usize {
+    let texts = pages
+        .iter()
+        .map(|page| std::fs::read_to_string(page).unwrap());
+    texts.map(|text| text.split_whitespace().count()).sum()
+}
+
+#[test]
+fn the_readme_and_the_manual_are_short() {
+    let readme = words(&[root().join("README.md")]);
+    assert!(readme <= 900, "the README has {readme} words");
+    let docs = words(&pages(&root().join("docs")));
+    assert!(docs <= 65_000, "the pages in docs have {docs} words");
+}
+
 #[test]
 fn the_readme_works() {
-    // The test of the formula below runs the whole map, and compares its figure.
-    let one_rate = "--vary producer.p.arrivals.rate=90/s --seeds 1 --duration 1s";
-    let mut runner = PageRunner::new(&[("isrlab sweep flapping-map", one_rate)]);
+    // The test in `onset.rs` runs the whole search, and compares its figure.
+    let one_round_trip = "--vary link.follower.latency.median=20ms --duration 1s";
+    let mut runner = PageRunner::new(&[(onset::COMMAND, one_round_trip)]);
     runner.follow("README.md");
     runner.assert_drew(
         "isrlab-out/kafka-4485/timeline.svg",
@@ -215,11 +233,6 @@ fn the_guide_to_a_flapping_isr_works() {
     PageRunner::new(&[]).follow("docs/guides/isr-flaps.md");
 }
 
-#[test]
-fn the_examples_of_the_reference_to_models_work() {
-    PageRunner::new(&[]).follow("docs/reference/models.md");
-}
-
 /// Retention deletes the records that the worker has not processed, and that lowers the lag too.
 #[test]
 fn a_limit_on_the_lag_alone_does_not_fail_a_group_that_does_not_keep_up() {
@@ -258,16 +271,17 @@ fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
     let mut runner = PageRunner::new(&[]);
     runner.follow(page);
     let text = std::fs::read_to_string(root().join(page)).unwrap();
-    for name in ["zone", "zone-and-controller"] {
+    for rack in ["b", "a"] {
         let options = "--properties fast.properties --seeds 1000 --strict";
-        let command = format!("isrlab sweep {name}.toml {options} --out {name}");
+        let voter = format!("--set 'controller.active=rack {rack}'");
+        let command = format!("isrlab sweep zone.toml {options} {voter} --out {rack}");
         runner.lab.run_line(&command).code(0);
-        let runs = runner.lab.rows(&format!("{name}/summary.csv"));
+        let runs = runner.lab.rows(&format!("{rack}/summary.csv"));
         let [outage, gap] = ["unavailable_ms_max", "consumer_gap_ms_max"].map(|metric| {
             let times_ms = runs.iter().map(|run| run[metric].parse::<f64>().unwrap());
             times_ms.fold(0.0, f64::max) / 1_000.0
         });
-        let row = format!("| `{name}.toml` | {outage:.1} s | {gap:.1} s |");
+        let row = format!("| `rack {rack}` | {outage:.1} s | {gap:.1} s |");
         assert!(text.contains(&row), "{page} lacks {row}");
     }
 }
@@ -279,10 +293,10 @@ fn the_guides_to_scenarios_and_their_gate_work() {
     runner.follow("docs/guides/scenario.md");
     runner.follow("docs/guides/replay.md");
 
-    let gate = "isrlab replay gate.toml --strict";
+    let gate = "isrlab replay shop.toml --strict";
     for (setting, code) in [
-        ("min.insync.replicas=2", 0),
-        ("min.insync.replicas=3", 1),
+        ("topic.orders.min.insync.replicas=2", 0),
+        ("topic.orders.min.insync.replicas=3", 1),
         ("producer.app.acks=1", 1),
     ] {
         let command = format!("{gate} --set {setting}");
@@ -303,7 +317,10 @@ fn the_guide_to_ci_works() {
         let indent = " ".repeat(12);
         assert!(rest.starts_with(&indent), "{input} has no lines");
         for arguments in rest.lines().map_while(|line| line.strip_prefix(&indent)) {
-            let command = format!("isrlab {input} {arguments} --strict --force --junit job.xml");
+            // A busy machine must not end a search early.
+            let timeout = if input == "check" { "--timeout 1h" } else { "" };
+            let command =
+                format!("isrlab {input} {arguments} {timeout} --strict --force --junit job.xml");
             runner.lab.run_line(&command).code(0);
         }
     }

@@ -568,12 +568,12 @@ fn junit_has_a_case_for_each_expectation() {
 }
 
 #[test]
-fn the_reference_lists_every_condition() {
+fn the_guide_lists_every_condition() {
     let rows = Condition::ALL.iter();
     let rows =
         rows.map(|condition| format!("| `{}` | {} |\n", condition.name(), condition.description()));
     let table = format!("| --- |\n{}", rows.into_iter().collect::<String>());
-    let page = include_str!("../../../../docs/reference/fuzzing.md");
+    let page = include_str!("../../../../docs/guides/fuzzing.md");
     assert!(page.ends_with(&table), "{table}");
 }
 

@@ -1,4 +1,4 @@
-//! Measures how often the intervals cover a known mean. `--nocapture` prints the table of `docs/reference/intervals.md`.
+//! Measures how often the intervals cover a known mean. `--nocapture` prints the figures of `docs/reference/intervals.md`.
 
 use isrlab_sim::engine::{RandomStream, Streams};
 use isrlab_sim::summary::MetricId;

@@ -374,7 +374,7 @@ impl SchemaNode {
 
     /// Returns the default that ends the description; `None` for a required key.
     pub(crate) fn default_text(self) -> Option<&'static str> {
-        let (_, default) = self.text("description").rsplit_once(" Default: ")?;
+        let (_, default) = self.text("description").rsplit_once("Default: ")?;
         default.strip_suffix('.')
     }
 

@@ -7,6 +7,15 @@
 //! - [`requests`] handles a member's request at a broker.
 //! - [`partition`] has the state of the records, which the leader writes to the share coordinator.
 //! - [`writes`] has the faults of those writes.
+//!
+//! These details of Kafka are not simulated:
+//!
+//! - In 4.1, a delivery does not count towards the limit if the member's session closes.
+//! - In 4.0 and 4.1, members fetch in a busy loop while a release is being written. Here they wait for that write.
+//! - If a deletion stops within a batch whose release is being written, 4.4.0 keeps the old locks, and a later fetch
+//!   fails with an exception. Here that fetch succeeds.
+//! - Here share fetches are served in order of arrival, and never by a replaced leader. They wait for
+//!   `fetch.min.bytes` even in old segments.
 
 mod member;
 mod partition;

@@ -21,9 +21,14 @@ use self::input::{Fetch, Input, Phase, Registration, UNREGISTERED};
 use crate::common::comparison::{ReplayResult, VectorComparison, VectorFinding};
 use crate::common::vectors;
 
-/// The limits of isrlab that the sequences reach. `docs/reference/limits.md` describes them.
+// The limits of isrlab that the sequences reach. A follower acts as it does in Kafka despite them.
+
+/// The network drops the fetches of a process that has ended. A real leader can get one late, and refuses it by its
+/// broker epoch.
 const OLD_PROCESS: &str = "limit: a fetch of an old process";
+/// An unassigned follower gets `NOT_LEADER_OR_FOLLOWER` instead of `UNKNOWN_LEADER_EPOCH`.
 const UNASSIGNED_FOLLOWER: &str = "limit: the error for an unassigned follower";
+/// If the leader has no epoch up to the follower's last one, the diverging epoch is −1.
 const NO_SHARED_EPOCH: &str = "limit: the diverging epoch of logs that share none";
 
 /// Each bug of Kafka, and a field that must differ when isrlab has its fix.
