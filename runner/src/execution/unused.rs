@@ -3,6 +3,10 @@
 //! For example, the crash of a broker without a replica tests nothing, whatever the expectations measure.
 //! [`Exposure`](isrlab_sim::summary::Exposure) says which records *met* each fault.
 //!
+//! An operation acts until it has finished, and a stopped broker until it has restarted. Any other fault without a
+//! length acts until `duration`, and none acts on a broker that had already stopped. A reassignment also acts on the
+//! brokers that send or receive its copies, and for at least `outage.threshold`.
+//!
 //! Each part gets a check that holds if the run used it, so that one seed is enough.
 //! docs/reference/verdicts.md has the rules for users.
 

@@ -3,6 +3,14 @@
 //! A property *applies* to a cluster if its version promises it, and if the cluster has what it is about, such as a
 //! mirror. It is *tested* only if its check runs while its *premise* is true.
 //!
+//! Some properties have exceptions that their statements omit:
+//!
+//! - `new-leader-keeps-isr` counts the election as each follower's first fetch.
+//! - `g1` judges a member that was outside the ISR when the epoch began only after its first fetch.
+//! - For `no-controller-fault`, an exception in a reassignment is no fault, because Kafka returns it as an error.
+//! - For `controller-acts`, `unclean.leader.election.enable` requires an election from 3.9 on, and only when a broker
+//!   leaves or returns. Periodic elections are not checked.
+//!
 //! This file only names and describes the properties. Its submodules, [`check_step`](crate::check_step), the nodes and
 //! the simulator check them.
 
