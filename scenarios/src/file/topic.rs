@@ -16,7 +16,7 @@ use super::{Bytes, Duration, Millis, NAME_PATTERN, TopicCompression};
 pub(crate) const PARTITIONS_MAX: usize = 100_000;
 
 /// One topic. `replication.factor` spreads its partitions over all brokers as Kafka does, and
-/// `replicas` places them by hand; give one of the two.
+/// `replicas` places them explicitly; give one of the two.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[topic]]")]
