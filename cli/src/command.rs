@@ -106,6 +106,9 @@ impl Cli {
         let shows_help = matches.as_ref().is_err_and(|error| !error.use_stderr());
         if !shows_help {
             paths::invalidate_junit();
+            if matches.is_err() {
+                paths::invalidate_report();
+            }
         }
         matches.unwrap_or_else(|error| error.exit())
     }

@@ -167,7 +167,7 @@ impl RunArgs {
                 .expect("some number is free"),
         };
         if is_protected(&path) {
-            return Err(RunError::refused(format!(
+            return Err(RunError::Occupied(format!(
                 "{} holds the examples of another search; nothing was changed: replace them with --force, or choose another folder with --out",
                 path.display()
             )));

@@ -31,7 +31,7 @@ mod worst;
 use args::Format;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use command::{Cli, Command};
-use isrlab_runner::ExitCode;
+use isrlab_runner::{ExitCode, RunError};
 
 fn main() -> std::process::ExitCode {
     let matches = Cli::matches();
@@ -79,6 +79,10 @@ fn first_activity(command: &Command) -> Option<&'static str> {
 fn report_failure(error: &output::Error, options: &ArgMatches) -> ExitCode {
     output::error(&error.to_string());
     let code = error.exit_code();
+
+    if !matches!(error, output::Error::Runner(RunError::Occupied(_))) {
+        paths::invalidate_report();
+    }
 
     // After invalid input, the path of `--junit` may be that of an input.
     if code != ExitCode::BadInput

@@ -1,7 +1,7 @@
 //! Checks the paths that a command writes to. This prevents two accidents:
 //!
 //! - An output replaces an input or another file of the user, or changes the folder that is repeated.
-//! - A command fails, and CI reads the JUnit report of an earlier one.
+//! - A command fails, and CI or a person reads the report of an earlier one.
 
 use std::fs::File;
 use std::path::{Component, Path, PathBuf};
@@ -9,7 +9,8 @@ use std::sync::{Mutex, OnceLock};
 
 use clap::ArgMatches;
 use isrlab_reports::ci::write_junit;
-use isrlab_runner::folder::{OutputKind, is_any_junit};
+use isrlab_reports::document::Document;
+use isrlab_runner::folder::{Folder, OutputKind, is_any_junit};
 use isrlab_runner::{CheckTotal, Fact, Observation, Policy, RunError};
 use isrlab_scenarios::library;
 
@@ -138,31 +139,54 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     resolved
 }
 
-/// Replaces an earlier report at `--junit` with an error. Reads the raw arguments, because clap may reject them.
-pub(crate) fn invalidate_junit() {
+/// Returns the paths that follow an output `option`. Reads the raw arguments, because clap may reject them.
+fn raw_outputs(option: &str) -> Vec<PathBuf> {
     let args: Vec<_> = std::env::args_os().collect();
+    let prefix = format!("{option}=");
     let mut paths = Vec::new();
     let mut repeated = Vec::new();
     for [previous, arg] in args.array_windows() {
-        if let Some(path) = arg.to_str().and_then(|text| text.strip_prefix("--junit=")) {
-            paths.push(Path::new(path));
-        } else if previous == "--junit" {
-            paths.push(Path::new(arg));
+        if let Some(path) = arg.to_str().and_then(|text| text.strip_prefix(&prefix)) {
+            paths.push(PathBuf::from(path));
+        } else if previous == option {
+            paths.push(PathBuf::from(arg));
         } else if args[1] == "replay" && previous != "--out" {
             repeated.extend(arg.to_str().and_then(as_folder).map(resolve));
         }
     }
+
     // A report in the folder that is repeated belongs to its results.
     paths.retain(|path| {
         !repeated
             .iter()
             .any(|folder| resolve(path).starts_with(folder))
     });
+    paths
+}
 
+/// Sets an earlier report in the folder of `--out` aside, because this command has failed without results.
+pub(crate) fn invalidate_report() {
+    // These commands do not own a folder, and write no `report.html`.
+    let command = std::env::args_os().nth(1);
+    if command.is_some_and(|command| command == "shrink" || command == "trace") {
+        return;
+    }
+
+    for path in raw_outputs("--out") {
+        if path.is_dir() && check_output(&path).is_ok() {
+            // The command's own error matters more than this one.
+            let _ = Folder::set_report_aside(&path, &Document::page_without_results());
+        }
+    }
+}
+
+/// Replaces an earlier report at `--junit` with an error.
+pub(crate) fn invalidate_junit() {
     // Only reports are replaced now. Any other file stays until the end, because it may turn out to be an input.
-    let force = args.iter().any(|arg| arg == "--force");
-    let is_outdated = |path: &&Path| OutputKind::Junit.is_at(path) || (force && is_any_junit(path));
-    for path in paths.into_iter().filter(is_outdated) {
+    let force = std::env::args_os().any(|arg| arg == "--force");
+    let is_outdated =
+        |path: &&PathBuf| OutputKind::Junit.is_at(path) || (force && is_any_junit(path));
+    for path in raw_outputs("--junit").iter().filter(is_outdated) {
         let evidence = "isrlab failed or was killed; see its standard error";
         if write_unfinished(path, evidence).is_err() {
             // Emptying the file also works on a full disk and in a read-only folder.

@@ -23,6 +23,9 @@ pub enum RunError {
     /// The request or an input file is invalid, so a retry would fail again.
     #[error("{0}")]
     Refused(String),
+    /// The output folder has something that must not be replaced, so it was left as it is.
+    #[error("{0}")]
+    Occupied(String),
     /// Work on Dask ended early. A retry may succeed.
     #[error("{0}")]
     Incomplete(String),
@@ -80,7 +83,7 @@ impl RunError {
     /// Returns 2 for invalid input, 5 for a panic, and 3 if a retry may succeed.
     pub fn exit_code(&self) -> ExitCode {
         match self {
-            RunError::Refused(_) => ExitCode::BadInput,
+            RunError::Refused(_) | RunError::Occupied(_) => ExitCode::BadInput,
             RunError::Panicked { .. } => ExitCode::Bug,
             _ => ExitCode::Inconclusive,
         }

@@ -215,3 +215,43 @@ test("a sweep shows its grids and figures", async ({ report, open }) => {
     await expectCharts(page, 1);
   }
 });
+
+test("a figure has the theme of the page, except in print", async ({ report, open }) => {
+  const url = report(["replay", SCENARIO]);
+  // Returns the lightness of the figure's margin as it appears on the screen, from 0 to 255.
+  const lightness = async (page) => {
+    const png = await page.locator("figure img").first().screenshot();
+    return page.evaluate(
+      async (bytes) => {
+        const canvas = new OffscreenCanvas(8, 8).getContext("2d");
+        canvas.drawImage(await createImageBitmap(new Blob([Uint8Array.from(bytes)])), 0, 0);
+        return canvas.getImageData(2, 2, 1, 1).data[1];
+      },
+      [...png],
+    );
+  };
+
+  expect(await lightness(await open(url, DESKTOP))).toBe(255);
+  const page = await open(url, DESKTOP_DARK);
+  expect(await lightness(page)).toBeLessThan(40);
+  await page.emulateMedia({ media: "print" });
+  expect(await lightness(page)).toBe(255);
+});
+
+test("an invalid command leaves no report that passes", async ({ report, open }) => {
+  report(["replay", SCENARIO]);
+  const url = report(["replay", SCENARIO, "--seeds", "many"], [2]);
+  const page = await open(url);
+  await expect(page.locator(".headline")).toContainText("Incomplete");
+
+  const link = await page.getByRole("link", { name: "earlier-report.html" }).getAttribute("href");
+  const earlier = await open(new URL(link, url).href);
+  await expect(earlier.locator(".headline")).toContainText("Passed");
+});
+
+test("a replay of one fix does not speak of both", async ({ report, open }) => {
+  const options = ["--profile", "post-4485", "--seed", "1"];
+  const page = await open(report(["replay", "kafka-4485", ...options]));
+  await expect(page.locator(".checks")).toContainText("the fix keeps the followers in the ISR");
+  await expect(page.locator(".checks")).not.toContainText("both");
+});

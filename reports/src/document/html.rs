@@ -2,8 +2,8 @@
 //! scripts but its own, so that a hostile name in a scenario or log cannot do harm.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use isrlab_runner::VERSION;
-use isrlab_runner::folder::REPORT_FILE;
+use isrlab_runner::folder::{EARLIER_REPORT_FILE, REPORT_FILE};
+use isrlab_runner::{Outcome, VERSION};
 use itertools::{Itertools, chain};
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
@@ -25,6 +25,23 @@ const STYLE: &str = include_str!("../../assets/page.css");
 pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
 
 impl Document {
+    /// Returns the page that stands in for an earlier report, after a command has failed without results.
+    pub fn page_without_results() -> String {
+        let reason = "the latest command for this folder ended with an error";
+        let link = html! { p {
+            "The other files here are from an earlier command. Its report is "
+            a href=(EARLIER_REPORT_FILE) { (EARLIER_REPORT_FILE) } "."
+        } };
+        let blocks = [Block::page_only(link)];
+        let document = Document {
+            name: "No results".to_owned(),
+            verdict: Some(Headline::new(Outcome::Incomplete, reason)),
+            sections: vec![Section::new("earlier", "Earlier results", blocks)],
+            ..Document::default()
+        };
+        document.page()
+    }
+
     /// Adds a section to the page, with links to these files in the page's folder.
     pub fn link_files<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
         let names = names.into_iter().filter(|name| *name != REPORT_FILE);

@@ -201,7 +201,7 @@ fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
         .map(|(name, colour)| Series::new(name, colour, Data::Spans(ALL, Vec::new())));
     let fractions = (0..=COLOUR_STEPS).map(|step| f64::from(step) / f64::from(COLOUR_STEPS));
     let mut caption = vec![
-        "Each cell has the worst run over all targets and start times of the second fault. A white cell has no pair.".to_owned(),
+        "Each cell has the worst run over all targets and start times of the second fault. An empty cell has no pair.".to_owned(),
     ];
     let short_words = seconds.iter().filter_map(|kind| match kind {
         Kind::CutFromBrokers => Some("Peers are the other brokers."),

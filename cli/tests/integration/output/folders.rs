@@ -195,3 +195,29 @@ fn a_check_replaces_other_results_by_force() {
     lab.run_line(&format!("{check} --force"));
     assert_eq!(lab.json("o/manifest.json")["kind"], "check");
 }
+
+#[test]
+fn a_command_that_ends_with_an_error_sets_the_earlier_report_aside() {
+    let lab = Lab::new();
+    let replay = "isrlab replay kafka-1097 --out o";
+    lab.run_line(replay).code(0);
+    let report = lab.read("o/report.html");
+
+    // A second error must not replace the earlier report with the notice.
+    for mistake in ["--no-such-option", "--set no.such.key=1"] {
+        lab.run_line(&format!("{replay} {mistake}")).code(2);
+        assert!(!lab.read("o/report.html").contains("Passed"));
+        assert_eq!(lab.read("o/earlier-report.html"), report);
+    }
+    lab.run_line("isrlab replay o --no-files").code(0);
+
+    lab.run_line(replay).code(0);
+    assert!(!lab.path("o/earlier-report.html").exists());
+
+    // The results of another command stay as they are, and so does an edited report.
+    lab.run_line("isrlab replay kafka-7164 --out o").code(2);
+    assert_eq!(lab.read("o/report.html"), report);
+    lab.write("o/report.html", "mine");
+    lab.run_line(&format!("{replay} --no-such-option")).code(2);
+    assert_eq!(lab.read("o/report.html"), "mine");
+}

@@ -30,6 +30,8 @@ use crate::{ExitCode, Plan, RunError, Seeds, VERSION};
 
 /// The page that every command writes.
 pub const REPORT_FILE: &str = "report.html";
+/// The name that [`Folder::set_report_aside`] gives to the page.
+pub const EARLIER_REPORT_FILE: &str = "earlier-report.html";
 /// The file with [`Plan::to_file`].
 pub const PLAN_FILE: &str = "plan.json";
 /// The prefix of the subfolder of each run on real brokers.
@@ -192,6 +194,45 @@ impl Folder {
         folder.remove_earlier_results()?;
         folder.write_manifest()?;
         Ok(folder)
+    }
+
+    /// Renames the report in the folder at `path` to [`EARLIER_REPORT_FILE`], and writes `notice` in its place.
+    ///
+    /// Does nothing if the folder is in use, or has no report by isrlab. An edited report is the user's.
+    ///
+    /// # Errors
+    /// If a file cannot be read or written, or if the user has a file with the new name.
+    pub fn set_report_aside(path: &Path, notice: &str) -> Result<(), RunError> {
+        let Ok(lock) = lock::acquire(path) else {
+            return Ok(());
+        };
+        let Some(manifest) = Manifest::find(path)? else {
+            return Ok(());
+        };
+        let report = path.join(REPORT_FILE);
+        let is_notice = manifest.checksums.contains_key(EARLIER_REPORT_FILE);
+        let stored = manifest.checksums.get(REPORT_FILE).copied();
+        let found = checksum(&report)?;
+        let Some(stored) = stored.filter(|&stored| !is_notice && found == Some(stored)) else {
+            return Ok(());
+        };
+
+        let mut folder = Folder {
+            path: with_slashes(path),
+            manifest,
+            replace: Replace::SameResults,
+            _lock: lock,
+        };
+        let earlier = folder.add(EARLIER_REPORT_FILE)?;
+        fs::rename(&report, earlier).map_err(RunError::io("rename", &report))?;
+        folder.write(REPORT_FILE, notice.as_bytes())?;
+
+        // Sealing the whole folder would hide the user's edits of other files.
+        folder.manifest.checksums.extend([
+            (EARLIER_REPORT_FILE.to_owned(), stored),
+            (REPORT_FILE.to_owned(), crc32fast::hash(notice.as_bytes())),
+        ]);
+        folder.write_manifest()
     }
 
     /// Removes temporary files, the files in an earlier manifest, and the parts of another plan.
@@ -389,7 +430,7 @@ impl Folder {
 
 /// Returns the error for a folder that cannot be claimed. `problem` ends with a remedy.
 fn unusable(path: &Path, problem: &str) -> RunError {
-    RunError::refused(format!(
+    RunError::Occupied(format!(
         "{} {problem}, or choose another folder with --out",
         path.display()
     ))
