@@ -135,16 +135,21 @@ impl Lab {
     }
 }
 
-/// Splits a command line at spaces. A text in single quotes is one word.
+/// Splits a command line at spaces. A text in quotes is one word. Commands that are printed on Windows have double ones.
 pub(crate) fn split_words(line: &str) -> impl Iterator<Item = &str> {
-    let mut is_quoted = false;
+    let quotes: &[char] = if cfg!(windows) { &['\'', '"'] } else { &['\''] };
+    let mut open = None;
     let words = line.split(move |c: char| {
-        is_quoted ^= c == '\'';
-        c.is_whitespace() && !is_quoted
+        if open == Some(c) {
+            open = None;
+        } else if open.is_none() && quotes.contains(&c) {
+            open = Some(c);
+        }
+        c.is_whitespace() && open.is_none()
     });
-    words.filter(|word| !word.is_empty()).map(|word| {
-        word.strip_prefix('\'')
-            .and_then(|rest| rest.strip_suffix('\''))
+    words.filter(|word| !word.is_empty()).map(move |word| {
+        word.strip_prefix(quotes)
+            .and_then(|rest| rest.strip_suffix(quotes))
             .unwrap_or(word)
     })
 }

@@ -131,6 +131,15 @@ enum Values {
     Differ(String),
 }
 
+/// Whether two fields of a column agree. A command has the quotes of the platform that wrote it.
+fn is_same(column: &[u8], stored: Option<&[u8]>, again: Option<&[u8]>) -> bool {
+    let unquoted = |field: &[u8]| {
+        let bytes = field.iter().copied();
+        bytes.filter(|byte| !br#"'"\"#.contains(byte)).collect_vec()
+    };
+    stored == again || (column == b"command" && stored.map(unquoted) == again.map(unquoted))
+}
+
 fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, csv::Error> {
     let columns = stored.byte_headers()?.clone();
     let new_columns = again.byte_headers()?.clone();
@@ -170,7 +179,7 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
             }
             (true, true) => {
                 for (index, &position) in positions.iter().enumerate() {
-                    if row.get(index) == new_row.get(position) {
+                    if is_same(&columns[index], row.get(index), new_row.get(position)) {
                         continue;
                     }
                     differing.insert(index);

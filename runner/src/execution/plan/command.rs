@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Layer, LayerKind};
 use isrlab_sim::engine::SimDuration;
+use itertools::Itertools;
 
 use super::{Plan, Seeds};
 use crate::execution::slashes::typed_path;
@@ -208,7 +209,7 @@ fn is_pipe(path: &str) -> bool {
     path.starts_with("/dev/") || path.starts_with("/proc/")
 }
 
-/// Returns ` NAME VALUE` for each value, quoted for a POSIX shell.
+/// Returns ` NAME VALUE` for each value, [`quoted`] if it needs that.
 pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> String {
     let option = |value: String| {
         // Without the `=`, clap would read the value as another option.
@@ -221,14 +222,44 @@ pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> S
         .collect()
 }
 
-/// Quotes a word for a POSIX shell, if it needs that.
+/// Quotes a word for the shell of this platform, if it needs that.
 pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
-    // zsh replaces a word that starts with `=`.
-    if !word.is_empty() && !word.starts_with('=') && word.chars().all(plain) {
-        word.to_owned()
+    let shell = if cfg!(windows) {
+        Shell::Windows
     } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
+        Shell::Posix
+    };
+    shell.quote(word)
+}
+
+/// The rules by which a command line is split into arguments.
+#[derive(Clone, Copy)]
+pub(super) enum Shell {
+    Posix,
+    /// cmd or PowerShell, and then the program's own parser.
+    Windows,
+}
+
+impl Shell {
+    pub(super) fn quote(self, word: &str) -> String {
+        let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
+        // zsh replaces a word that starts with `=`.
+        if !word.is_empty() && !word.starts_with('=') && word.chars().all(plain) {
+            return word.to_owned();
+        }
+
+        match self {
+            Shell::Posix => format!("'{}'", word.replace('\'', r"'\''")),
+            Shell::Windows => {
+                // Backslashes escape each other only before a quote, and a quote follows each part.
+                let mut parts = word.split('"').map(|part| {
+                    let backslashes = &part[part.trim_end_matches('\\').len()..];
+                    format!("{part}{backslashes}")
+                });
+                // cmd would end the quoted text at `\"`, and then obey a `>` or `&`. So a quote is doubled instead.
+                format!("\"{}\"", parts.join("\"\""))
+            }
+        }
     }
 }
 
@@ -237,13 +268,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_quoted_for_a_shell() {
-        assert_eq!(
-            quoted("replica.lag.time.max.ms=10s"),
-            "replica.lag.time.max.ms=10s"
-        );
-        assert_eq!(quoted("my file.toml"), "'my file.toml'");
-        assert_eq!(quoted("it's"), r"'it'\''s'");
-        assert_eq!(quoted(""), "''");
+    fn words_are_quoted_for_each_shell() {
+        for (word, posix, windows) in [
+            ("linger.ms=10s", "linger.ms=10s", "linger.ms=10s"),
+            ("my file.toml", "'my file.toml'", r#""my file.toml""#),
+            ("it's", r"'it'\''s'", r#""it's""#),
+            ("", "''", r#""""#),
+            (r#"x="a>b""#, r#"'x="a>b"'"#, r#""x=""a>b""""#),
+            (r"a\b c\", r"'a\b c\'", r#""a\b c\\""#),
+            (r#"a\"b"#, r#"'a\"b'"#, r#""a\\""b""#),
+        ] {
+            assert_eq!(Shell::Posix.quote(word), posix);
+            assert_eq!(Shell::Windows.quote(word), windows);
+        }
     }
 }
