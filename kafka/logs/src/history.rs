@@ -113,9 +113,13 @@ impl LoggedIsrChange {
     }
 
     /// Returns the broker id of each replica that leaves, and then of each that joins.
+    ///
+    /// The first member of an empty ISR was elected, usually from the ELR. It does not count as joining.
     pub fn replicas(&self) -> impl Iterator<Item = (i32, MembershipChange)> {
         let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));
-        let joined = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
+        let added = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
+        let is_election = self.old_isr.is_empty() && self.new_isr.len() == 1;
+        let joined = added.filter(move |_| !is_election);
         left.map(|&id| (id, MembershipChange::Left))
             .chain(joined.map(|&id| (id, MembershipChange::Joined)))
     }

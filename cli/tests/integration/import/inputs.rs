@@ -540,7 +540,10 @@ fn logs_reads_state_lines_and_elections_from_the_elr() {
     lab.run_line("isrlab logs controller.log")
         .code(0)
         .out_has("2 partitions had no leader")
-        .out_has("08:12:45.300 none 4 (from the ELR) 2");
+        .out_has("08:12:45.300 none 4 (from the ELR) 2")
+        .out_lacks("ISR addition");
+    lab.run_line("isrlab logs controller.log --out o").code(0);
+    assert!(lab.rows("o/isr_changes.csv").is_empty());
 
     let restart = lab
         .run_line("isrlab logs other-layout.log --format json")
