@@ -74,9 +74,13 @@ pub(crate) fn time(ms: f64) -> String {
     format!("{:.3} s", ms / SECOND_MS)
 }
 
-/// Formats a point in time for a sentence: like [`time`], but `3 h 17 min` from one hour on.
+/// Formats a point in time for a sentence: `20.00 s`, but `3 h 17 min` from one hour on.
 pub(crate) fn moment(ms: f64) -> String {
-    if ms < HOUR_MS { time(ms) } else { duration(ms) }
+    if ms < HOUR_MS {
+        format!("{:.2} s", ms / SECOND_MS)
+    } else {
+        duration(ms)
+    }
 }
 
 /// Formats a count or a mean of counts: `6`, `6.25`, `12,000`.

@@ -405,6 +405,16 @@ pub(crate) fn evidence(check: &Check) -> String {
     human::joined(&text, "; ", &check.evidence)
 }
 
+/// Names a setting that allows a violation without being its cause, in a sentence; empty if there is none.
+pub(crate) fn withdrawn_promise(check: &Check) -> String {
+    match check.allowed_by() {
+        Some(setting) if check.blamed_setting().is_none() && !check.lost_every_copy() => {
+            format!("With {setting}, Kafka promises nothing for these records.")
+        }
+        _ => String::new(),
+    }
+}
+
 /// Returns the observation's own evidence. For a required property that was false, that is only the reason why Kafka
 /// does not promise it.
 fn plain_evidence(check: &Check) -> String {
@@ -422,7 +432,7 @@ pub(crate) fn observed(check: &Check) -> String {
     }
 
     let place = check.violation.as_ref();
-    let place = place.map(|violation| occurrence(check, violation, human::measured));
+    let place = place.map(|violation| occurrence(check, violation, human::moment));
     // The label of the line says "got".
     let evidence = plain_evidence(check).replacen("got ", "", 1);
     human::joined(

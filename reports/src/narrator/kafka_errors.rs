@@ -11,9 +11,7 @@ pub(crate) fn explain_produce_error(name: Option<&str>) -> &'static str {
         .find(|error| Some(error.name()) == name);
 
     match error {
-        None => {
-            "The batch ran out of time or retries, or its error cannot be retried. The application gets an exception."
-        }
+        None => "The producer does not retry the batch, so the application gets an exception.",
         Some(NotEnoughReplicas) => {
             "The leader refuses acks=all while the ISR is smaller than min.insync.replicas."
         }
@@ -30,9 +28,7 @@ pub(crate) fn explain_produce_error(name: Option<&str>) -> &'static str {
         Some(MessageTooLarge) => "The batch exceeds max.message.bytes.",
         Some(RecordListTooLarge) => "The batch exceeds segment.bytes.",
         Some(UnknownServerError) => "The broker failed while it checked the batch.",
-        Some(RequestTimedOut) => {
-            "The batch was not acknowledged within request.timeout.ms or delivery.timeout.ms."
-        }
+        Some(RequestTimedOut) => "The batch was not acknowledged in time.",
         Some(NetworkException) => "The connection closed while the request was in flight.",
         Some(UnknownTopicOrPartition) => "The broker has just started and has no metadata yet.",
         Some(OutOfOrderSequenceNumber) => {

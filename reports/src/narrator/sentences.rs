@@ -1062,13 +1062,18 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds a step for each loss of acknowledged records.
+    /// Adds a step for each moment at which a partition lost acknowledged records.
     fn losses(&mut self) {
         let causes = self.causes;
-        for loss in &self.run.summary.history.losses {
+        let losses = &self.run.summary.history.losses;
+        for parts in
+            losses.chunk_by(|one, next| (one.at, one.partition) == (next.at, next.partition))
+        {
+            let loss = &parts[0];
+            let records: u64 = parts.iter().map(|part| part.records).sum();
             let ns = loss.at.as_nanos();
             let partition = loss.partition;
-            let records = counted(loss.records, "acknowledged record");
+            let records = counted(records, "acknowledged record");
             let name = &self.run.log.layout.partitions[partition];
             let outcome = match (causes.stale_leader(ns, partition), loss.leader) {
                 (Some(stale), _) => format!(
@@ -1084,7 +1089,10 @@ impl<'a> Narrator<'a> {
             // partitions are never merged into one step.
             self.partition = self.focus.and(Some(partition));
             let rule = self.run.spec.profile.custom_rule();
-            let explanation = loss.cause.explanation_under(rule.map(|rule| rule.name()));
+            let explanations = parts
+                .iter()
+                .map(|part| part.cause.explanation_under(rule.map(|rule| rule.name())));
+            let explanation = explanations.unique().join(" ");
             self.add(
                 loss.at,
                 Background,

@@ -358,7 +358,8 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
         Some(_) if check.lost_every_copy() => {
             " Faults destroyed records on every replica.".to_owned()
         }
-        Some(setting) => format!(" {setting} allows this."),
+        Some(setting) if check.blamed_setting().is_some() => format!(" {setting} allows this."),
+        Some(_) => format!(" {}", crate::wording::withdrawn_promise(check)),
         None if is_destroyed && check.is(Property::CommittedIsKept) => {
             " But fewer than min.insync.replicas copies were destroyed, \
              so the records should have survived."

@@ -123,6 +123,6 @@ fn the_limit_of_the_log_is_reported_and_cuts_no_changes_from_the_tables() {
     );
     assert_has(&report.read("timeline.svg"), &["Incomplete:"]);
     for text in [report.document.text(), report.document.page()] {
-        assert_has(&text, &["events in memory was reached at 20.000 s"]);
+        assert_has(&text, &["events in memory was reached at 20.00 s"]);
     }
 }

@@ -224,8 +224,15 @@ fn violation(
     } else if let Some(candidate) = findings.incomplete_candidate(found) {
         candidate.to_string()
     } else if let Some((holder, leader)) = findings.passed_over(found) {
+        // The broker need not have had the newest of the lost records.
+        let losses = findings.losses.iter().filter(|loss| {
+            (loss.partition, loss.cause, loss.leader)
+                == (found.partition, found.cause, Some(leader))
+                && loss.passed_over.is_some()
+        });
+        let held: u64 = losses.map(|loss| loss.records).sum();
         format!(
-            "broker {holder} truncated its copies after broker {leader} was elected as the last known leader"
+            "broker {holder} had {held} of them, and truncated its copies after broker {leader} was elected as the last known leader"
         )
     } else if found.cause == Cause::Unknown && is_removal {
         let gap_ns = cell.spec.replication.replica_lag_time_max.as_nanos() / 2;

@@ -214,7 +214,9 @@ fn describe(reason: &CutShort, cell: &Cell) -> String {
         CutShort::Reassignment(partition) => {
             format!("the reassignment of {} did not finish", name(partition))
         }
-        CutShort::Outage(partition) => format!("an outage of {} did not end", name(partition)),
+        CutShort::Outage(partition) => {
+            format!("an outage of {} did not end under load", name(partition))
+        }
         CutShort::NoMajority => {
             "it ended without a controller, because the voters had no majority".to_owned()
         }

@@ -199,7 +199,7 @@ fn why_unneeded(effect: &FaultEffect) -> String {
     let target = effect.target();
     match (effect, target.as_ref().map(|target| target.ids())) {
         (FaultEffect::Links { .. }, _) => {
-            "no record needed its links: they led to no leader, or only to a stopped broker".into()
+            "no record needed its links: they led to no running leader".into()
         }
         (_, Some([id])) => format!("broker {id} had no replica while the fault acted on it"),
         _ => "none of its brokers had a replica while the fault acted on it".into(),

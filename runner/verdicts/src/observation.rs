@@ -227,6 +227,18 @@ impl Observation {
         violation.is_some_and(|violation| violation.lost_every_copy)
     }
 
+    /// Returns the setting that allows the violation, if the run shows that a safer value would have helped.
+    ///
+    /// Otherwise the setting only withdraws Kafka's promise. For example, a power loss or a bug can lose the same
+    /// records with `acks=all`.
+    pub fn blamed_setting(&self) -> Option<&str> {
+        let cause = self.cause?;
+        let is_acks = self.allowing_settings.as_deref() == Some(&[Safeguard::Acks]);
+        let has_other_cause = is_acks && !matches!(cause, Cause::AcksZero | Cause::AcksOne);
+        self.allowed_by()
+            .filter(|_| !(has_other_cause || cause.is_known_bug() || self.lost_every_copy()))
+    }
+
     /// Identifies the same check in other runs.
     pub fn key(&self) -> CheckKey<'_> {
         CheckKey {

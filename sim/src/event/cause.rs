@@ -91,8 +91,7 @@ impl Cause {
             // Settings and faults.
             Cause::AcksZero => (
                 "acks=0",
-                "The producer did not wait for a response. The broker dropped the records, or the next leader had not \
-                 fetched them.",
+                "The producer did not wait for a response, so it did not learn that the records were not replicated.",
             ),
             Cause::AcksOne => (
                 "acks=1",

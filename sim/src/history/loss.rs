@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::replicas::{EventIndex, Removed, Replicas, Tenure};
 use crate::engine::SimTime;
-use crate::event::{Allowance, Removal, Span};
+use crate::event::{Allowance, Cause, Removal, Span};
 use isrlab_protocol::Acks;
 
 /// Returns the setting that allows a loss, or `None` if the loss violates a guarantee.
@@ -29,11 +29,26 @@ pub(super) fn allowance(loss: &Loss) -> Option<Allowance> {
         Acks::Leader => Some(Allowance::AcksOne),
         Acks::All => None,
     };
-    let by_faults = loss
-        .guaranteed_copies()
+    by_election.or(by_acks).or_else(|| by_faults(loss))
+}
+
+/// Like [`allowance`], but prefers the setting that fits the `cause` if several allow the loss.
+///
+/// If faults destroyed enough copies, `acks=all` would not have protected the records either.
+pub(super) fn allowance_for(loss: &Loss, cause: Cause) -> Option<Allowance> {
+    match (allowance(loss)?, cause) {
+        (acks @ (Allowance::AcksZero | Allowance::AcksOne), Cause::DiskLoss | Cause::PowerLoss) => {
+            by_faults(loss).or(Some(acks))
+        }
+        (setting, _) => Some(setting),
+    }
+}
+
+/// Returns `min.insync.replicas` if faults destroyed that many copies.
+fn by_faults(loss: &Loss) -> Option<Allowance> {
+    loss.guaranteed_copies()
         .filter(|&copies| loss.destroyed_copies() >= copies)
-        .map(Allowance::DestroyedCopies);
-    by_election.or(by_acks).or(by_faults)
+        .map(Allowance::DestroyedCopies)
 }
 
 /// The history of lost records.

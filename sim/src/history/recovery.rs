@@ -62,16 +62,14 @@ impl Recovery {
         use Evaluation::{Held, NotTested, Violated};
         Some(match self {
             Recovery::NoFault => return None,
-            Recovery::FaultActive => NotTested("a fault lasts to the end, or a broker stays down"),
+            Recovery::FaultActive => NotTested("the effect of a fault lasts to the end"),
             Recovery::TooShort => {
                 NotTested("the run ends less than twice the longest timeout after the last fault")
             }
             Recovery::CatchingUp => {
                 NotTested("a follower still fetches too far behind to join the ISR")
             }
-            Recovery::AtCapacity => NotTested(
-                "a network card, disk, socket buffer or request handler is still the limit",
-            ),
+            Recovery::AtCapacity => NotTested("a bottleneck is still the limit"),
             Recovery::AwaitingCommit => NotTested("the latest records were not committed"),
             Recovery::ProducerFailing => NotTested("all writes of a producer still failed"),
             Recovery::Held => Held,

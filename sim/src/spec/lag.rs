@@ -222,7 +222,7 @@ pub struct ShareGroupSpec {
 
 impl ShareGroupSpec {
     /// Returns the time that a member, counted from 1, needs for a poll with this many records.
-    pub(crate) fn poll_time(&self, member: u32, records: u64) -> SimDuration {
+    pub fn poll_time(&self, member: u32, records: u64) -> SimDuration {
         let index = member as usize - 1;
         self.process_times[index] + self.record_process_times[index] * records
     }

@@ -594,6 +594,7 @@ impl Cluster {
 
         let truncations = self.environment.monitor.tracker().truncations();
         let mut has_effect = self.apply(index, &spec, &brokers, &mut applied.stopped, observer);
+        self.supersede_restarts(fault, &applied.stopped);
         applied.has_truncated = self.environment.monitor.tracker().truncations() > truncations;
         // A link or a broker that the fault does not find now can appear while it lasts.
         let may_act = has_effect || matches!(spec.effect, FaultEffect::Links { .. });
@@ -693,19 +694,20 @@ impl Cluster {
                 "no controller was active"
             }
             FaultEffect::Admin(OperatorCommand::CancelReassignment(_)) => {
-                "no reassignment was under way, no original replica was in the ISR, or this version cannot cancel one"
+                "the controller found no reassignment that it could cancel"
             }
             FaultEffect::Admin(OperatorCommand::Elect(..) | OperatorCommand::PreferLeader(..)) => {
-                "no election was needed, the wanted replica was not eligible, or this version has no such command"
+                "the command elected no other leader"
             }
-            FaultEffect::Admin(OperatorCommand::Reassign(_)) => {
-                "the partitions already had those replicas, or the controller refused the request"
+            FaultEffect::Admin(OperatorCommand::Reassign(moves)) if self.moves_nothing(moves) => {
+                "the partitions already had those replicas"
             }
             FaultEffect::Admin(_) => "the controller refused the request",
 
-            FaultEffect::Brokers(_, DeleteCheckpoints) => {
-                "the broker was running, or had no checkpoints"
+            FaultEffect::Brokers(_, DeleteCheckpoints) if brokers.iter().all(is_down) => {
+                "the broker had no checkpoints"
             }
+            FaultEffect::Brokers(_, DeleteCheckpoints) => "the broker was running",
             FaultEffect::Brokers(..) if brokers.iter().all(is_down) => NOT_RUNNING,
             FaultEffect::Brokers(_, Stop(..)) => "the broker was already shutting down",
             FaultEffect::Brokers(_, FetcherStall(..)) => {
@@ -717,9 +719,7 @@ impl Cluster {
             FaultEffect::Partition(_, PartitionAction::OffloadRecords) => {
                 "no replica had records to offload"
             }
-            FaultEffect::Partition(..) => {
-                "the partition had no leader that responded, or this version cannot do that"
-            }
+            FaultEffect::Partition(..) => "no leader carried out the request",
             FaultEffect::Links { .. } => "those nodes had no connection while it lasted",
             FaultEffect::Mirror { .. } => "no task of the mirror was running",
             FaultEffect::Controller(..)
@@ -983,6 +983,26 @@ impl Cluster {
             self.deliver_notifications(&mut event::NoObserver);
         }
         was_running || loses_power || loses_disk
+    }
+
+    /// Notes the end of each earlier stop whose restart the `latest` fault has cancelled for all its brokers.
+    fn supersede_restarts(&mut self, latest: usize, stopped: &[BrokerIndex]) {
+        if stopped.is_empty() {
+            return;
+        }
+
+        let now = self.now();
+        for (index, fault) in self.faults.iter_mut().enumerate() {
+            let is_cancelled = fault.active.front().is_some_and(|occurrence| {
+                occurrence
+                    .brokers
+                    .iter()
+                    .all(|broker| stopped.contains(broker))
+            });
+            if is_cancelled && index != latest && fault.spec.effect.stop().is_some() {
+                fault.first_end = fault.first_end.min(Some(now));
+            }
+        }
     }
 
     /// Ends the oldest active occurrence of a fault.

@@ -198,6 +198,20 @@ impl Cluster {
         self.begin_operation(index, Work::Restarts(work), skipped);
     }
 
+    /// Whether every partition already has its target, and is not being moved.
+    pub(super) fn moves_nothing(&self, moves: &Reassignment) -> bool {
+        moves.targets.iter().all(|(&partition, ids)| {
+            let target = ids.iter().map(|&id| self.spec.broker_index(id));
+            let state = self
+                .controller
+                .state()
+                .partition(self.spec.partition_index(partition));
+            state.is_some_and(|state| {
+                !state.is_reassigning() && state.replicas.iter().copied().eq(target)
+            })
+        })
+    }
+
     /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one, or if every
     /// partition already has its target.
     fn reassign(&mut self, index: u32, moves: &Reassignment, observer: &mut dyn Observer) -> bool {
@@ -210,10 +224,7 @@ impl Cluster {
             })
             .collect();
 
-        let moves_nothing = pending.iter().all(|(partition, target)| {
-            let state = self.controller.state().partition(*partition);
-            state.is_some_and(|state| !state.is_reassigning() && state.replicas.iter().eq(target))
-        });
+        let moves_nothing = self.moves_nothing(moves);
 
         // Without a limit, all moves begin now, and need no operator.
         let Some(concurrency) = moves.concurrency else {

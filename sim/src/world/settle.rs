@@ -231,7 +231,11 @@ impl Cluster {
         let silent = (0..self.brokers.len() as u16)
             .map(BrokerIndex)
             .find(|&broker| {
-                controller.session_owner(broker).is_some()
+                // A broker that is fenced and has exited can keep its session, but the end of that changes nothing.
+                let is_gone = !self.brokers[broker].is_running()
+                    && self.environment.monitor.tracker().is_fenced(broker);
+                !is_gone
+                    && controller.session_owner(broker).is_some()
                     && controller
                         .last_contact_ms(broker)
                         .is_none_or(|contact| contact < contact_min)

@@ -240,7 +240,7 @@ fn an_unreported_lag_passes_no_limit_below_the_backlog() {
 #[test]
 fn a_loss_names_the_replica_that_the_last_known_leader_passed_over() {
     replay("last-known-leader.toml").out_has(
-        "broker 1 truncated its copies after broker 2 was elected as the last known leader",
+        "broker 1 had 10 of them, and truncated its copies after broker 2 was elected as the last known leader",
     );
 
     // Broker 3 truncates last, but has only the first records.
@@ -256,7 +256,7 @@ fault = [
 ]",
     );
     lab.run_line("isrlab replay s.toml --no-files")
-        .out_has("broker 2 truncated its copies");
+        .out_has("broker 2 had 14 of them");
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn a_fault_that_never_happened_has_a_reason() {
             "kind = 'pause'\nbroker = 3\nfor = '1s'",
             "the broker was not running",
         ),
-        ("kind = 'preferred-election'", "no election was needed"),
+        ("kind = 'preferred-election'", "elected no other leader"),
         (
             "kind = 'hold'\nmessage = 'alter-partition'\nfor = '1s'",
             "no such message was sent in time",
@@ -449,7 +449,10 @@ fn a_throttle_above_the_other_one_is_not_called_the_main_bottleneck() {
     let replay = "isrlab replay s.toml --no-files --set replica.fetch.max.bytes=5MB --set leader.replication.throttled.rate";
     let claim = "main bottleneck was the follower throttle";
     lab.run_line(&format!("{replay}=7MB/s")).out_has(claim);
-    lab.run_line(&format!("{replay}=600kB/s")).out_lacks(claim);
+    lab.run_line(&format!("{replay}=600kB/s"))
+        .out_lacks(claim)
+        .out_has("the follower throttle of broker 2")
+        .out_has("leader.replication.throttled.rate");
 }
 
 #[test]

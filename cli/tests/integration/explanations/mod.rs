@@ -4,4 +4,5 @@ mod advice;
 mod causes;
 mod outage_reasons;
 mod reasons;
+mod sentences;
 mod stories;

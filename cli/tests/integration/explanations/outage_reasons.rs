@@ -24,7 +24,7 @@ fn reasons(out: &str) -> Vec<&str> {
 fn refused_batches_are_the_reason_and_no_follower_is() {
     let out = replay("too-large.toml");
     let reason = "Batches exceeded max.message.bytes, and the producer sent them again and again (KAFKA-8350)";
-    let never_ended = "The outage began at 3.18 s, and had not ended when isrlab stopped waiting";
+    let never_ended = "The outage began at 3.18 s, and still lasted when the load ended";
     assert_eq!(reasons(&out), [reason, never_ended]);
     assert!(!out.contains("waits for"), "{out}");
 }

@@ -74,7 +74,7 @@ fn repeated_waits_for_a_follower_are_counted() {
     let out = unwrapped(&got.out);
     assert_has(&out, "The leader waited for its follower on broker 3");
     assert_has(&out, "12.1–124.6 s, 10 times");
-    assert_has(&out, "broker 3 paused 10 times from 12.050 s on");
+    assert_has(&out, "broker 3 paused 10 times from 12.05 s on");
 
     let rows = lab.rows("o/incidents.csv");
     assert_eq!(rows[0]["reasons"], "waits for follower 3");

@@ -230,8 +230,8 @@ fault = [
         .code(0)
         .out;
     let out = out.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(out.contains("started at 60.000 s"), "{out}");
-    assert!(out.contains("resumed at 97.000 s"), "{out}");
+    assert!(out.contains("started at 60.00 s"), "{out}");
+    assert!(out.contains("resumed at 97.00 s"), "{out}");
     let table = lab.read("a/incidents.csv");
     assert!(table.contains("leader stopped;unclean election"), "{table}");
     assert!(table.contains("another partition of its leader"), "{table}");

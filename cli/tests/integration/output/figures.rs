@@ -321,8 +321,8 @@ fn an_outage_that_never_ends_has_its_start() {
     let only_replica = "--set topic.t.replicas=[1] --set open.ended=true";
     replay_keys(FAILOVER, only_replica)
         .out_has("The outage began at 5.")
-        .out_has("had not ended when isrlab stopped waiting");
-    replay_keys(FAILOVER, "").out_lacks("had not ended");
+        .out_has("still lasted when the load ended");
+    replay_keys(FAILOVER, "").out_lacks("still lasted");
 }
 
 #[test]

@@ -63,6 +63,6 @@ fn a_fault_that_never_ends_and_harms_nothing_has_no_recovery_time() {
 fn recovery_is_tested_only_when_the_request_handlers_have_caught_up() {
     run("replay queued-requests.toml --require recovers")
         .code(3)
-        .out_has("request handler is still the limit");
+        .out_has("a bottleneck is still the limit");
     run("replay queued-requests.toml --require recovers --duration 300s").code(0);
 }

@@ -3,11 +3,12 @@
 //! A *bottleneck* is a resource, throttle or socket buffer that limited a transfer. An *operation* is a fault with
 //! several steps, such as a rolling restart. Most functions return one clause, or `None` if it does not apply.
 
-use std::collections::BTreeSet;
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::quota::ThrottleSide;
 use isrlab_runner::Fact;
-use isrlab_sim::event::PartitionIndex;
+use isrlab_sim::event::{Change, PartitionIndex};
 use isrlab_sim::summary::{Bottleneck, LimitKind, MetricId, OperationSummary};
 use itertools::{Itertools, chain};
 
@@ -89,8 +90,13 @@ fn main_bottleneck(run: &RunDetails) -> Vec<String> {
             describe(&longest),
             describe(&other)
         ),
-        None if is_higher_throttle(run, &longest) => return Vec::new(),
-        None => format!("the main bottleneck was {}", describe(&longest)),
+        None => match lower_throttle(run, &longest) {
+            Some(side) => format!(
+                "a bottleneck was {}. Each copy is also limited by the lower {side}.replication.throttled.rate",
+                describe(&longest)
+            ),
+            None => format!("the main bottleneck was {}", describe(&longest)),
+        },
     };
     chain!([clause], buffer_advice([longest])).collect()
 }
@@ -106,19 +112,20 @@ fn describe(bottleneck: &Bottleneck) -> String {
     )
 }
 
-/// Whether a bottleneck is the higher one of the two replication throttles.
+/// Returns the side of the lower replication throttle, if `bottleneck` is the higher one.
 ///
 /// A copy passes both throttles. Its bursts can exceed the higher one, although the lower one sets its pace.
-fn is_higher_throttle(run: &RunDetails, bottleneck: &Bottleneck) -> bool {
+/// But the higher one can set the pace of several copies that share it.
+fn lower_throttle(run: &RunDetails, bottleneck: &Bottleneck) -> Option<ThrottleSide> {
     let rate = |side| run.spec.replication.throttled_rate(side);
-    let higher = match (rate(ThrottleSide::Leader), rate(ThrottleSide::Follower)) {
-        (Some(leader), Some(follower)) if leader > follower => ThrottleSide::Leader,
-        (Some(leader), Some(follower)) if follower > leader => ThrottleSide::Follower,
-        _ => return false,
+    let (higher, lower) = match rate(ThrottleSide::Leader)?.cmp(&rate(ThrottleSide::Follower)?) {
+        Ordering::Greater => (ThrottleSide::Leader, ThrottleSide::Follower),
+        Ordering::Less => (ThrottleSide::Follower, ThrottleSide::Leader),
+        Ordering::Equal => return None,
     };
 
-    let setting = bottleneck.setting.as_deref().unwrap_or_default();
-    setting.starts_with(&format!("{higher}."))
+    let setting = bottleneck.setting.as_deref()?;
+    setting.starts_with(&format!("{higher}.")).then_some(lower)
 }
 
 /// Returns the clauses below the table of bottlenecks.
@@ -186,7 +193,7 @@ fn operation(operation: &OperationSummary) -> String {
         Some((at, took)) => format!(
             "\"{name}\" took {} for {steps} and finished at {}{skipped}",
             measured(ms(took.as_nanos())),
-            measured(ms(at.as_nanos()))
+            human::moment(ms(at.as_nanos()))
         ),
         None => format!(
             "\"{name}\" had completed {} of {steps} at the end{skipped}",
@@ -195,23 +202,38 @@ fn operation(operation: &OperationSummary) -> String {
     }
 }
 
-/// Names the operations that lower a replication factor, as `remove` without `add` does.
+/// Names the faults whose reassignments ended with fewer replicas, as `remove` without `add` does.
 fn fewer_replicas(run: &RunDetails) -> impl Iterator<Item = String> {
-    let faults = run.summary.started_faults(&run.spec);
-    let changes = run.spec.assignment_changes(faults);
+    // The latest fault that has given each partition a target, by the partition's topic and number.
+    let mut movers = BTreeMap::new();
+    let mut lowered = BTreeSet::new();
+    for (_, change) in &run.log.changes {
+        match change {
+            &Change::FaultStarted { fault, .. } => {
+                let moves = run.spec.faults[fault].effect.reassignment();
+                for &(topic, number) in moves.iter().flat_map(|moves| moves.targets.keys()) {
+                    movers.insert((&run.spec.topics[topic].name, number), fault);
+                }
+            }
+            Change::Reassigned {
+                partition,
+                added,
+                removed,
+            } if added.len() < removed.len() => {
+                let name = &run.log.layout.partitions[*partition];
+                let mover = movers.get(&(&name.topic, name.number));
+                lowered.extend(mover.map(|&fault| (fault, *partition)));
+            }
+            _ => {}
+        }
+    }
 
-    run.summary.operations.iter().filter_map(move |operation| {
-        let name = &operation.name;
-        let count = changes
-            .iter()
-            .filter(|change| change.fault.name == *name && change.after.len() < change.before.len())
-            .count();
-        (count > 0).then(|| {
-            format!(
-                "\"{name}\" lowers the replication factor of {}",
-                counted(count, "partition")
-            )
-        })
+    grouped(lowered).into_iter().map(|(fault, partitions)| {
+        format!(
+            "\"{}\" lowers the replication factor of {}",
+            run.spec.faults[fault].name,
+            counted(partitions.len(), "partition")
+        )
     })
 }
 

@@ -51,6 +51,22 @@ impl<'a> Group<'a> {
         check.is(Property::CommittedIsKept) || check.is(Property::ReadConsistent)
     }
 
+    /// Whether both groups quote acknowledged records that one run lost in the same partition at the same moment.
+    pub(super) fn is_same_loss(&self, other: &Group<'a>) -> bool {
+        let place = |group: &Group<'a>| {
+            let total = group.quoted();
+            let violation = total.check.violation.as_ref()?;
+            let place = (
+                total.cell,
+                total.seed,
+                &violation.partition,
+                violation.at_ns,
+            );
+            total.check.is(Property::CommittedIsKept).then_some(place)
+        };
+        place(self).is_some_and(|own| Some(own) == place(other))
+    }
+
     /// Whether the scenario demonstrates this violation. One that an option allows was not expected.
     pub(super) fn is_expected(&self) -> bool {
         let check = self.check();
@@ -117,11 +133,20 @@ pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
     let by_cause = grouped_by(keyed, |&(main, main_is_loss), &(cause, is_loss)| {
         main.is_some() && main == cause && (main_is_loss || !is_loss)
     });
-    let problems = by_cause.into_iter().map(|(_, mut others)| Problem {
-        main: others.remove(0),
-        others,
-    });
-    problems.collect()
+
+    // One election can drop records for several reasons, but a reader sees one loss.
+    let mut problems: Vec<Problem<'_>> = Vec::new();
+    for (_, mut others) in by_cause {
+        let main = others.remove(0);
+        match problems
+            .iter_mut()
+            .find(|earlier| earlier.main.is_same_loss(&main))
+        {
+            Some(earlier) => earlier.others.extend(chain!([main], others)),
+            None => problems.push(Problem { main, others }),
+        }
+    }
+    problems
 }
 
 /// Returns the checks that held in each cell that tested them.

@@ -13,7 +13,7 @@ use crate::document::{Block, TableCell};
 use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::narrator::explain_timeout;
-use crate::run_log::{Details, Episode, Impact, Incident, Reason, RunDetails};
+use crate::run_log::{BrokerEvent, Details, Episode, Impact, Incident, Reason, RunDetails};
 use crate::wording;
 
 /// The maximum number of partitions that a row names.
@@ -22,6 +22,8 @@ const NAMES_MAX: usize = 2;
 const UNMERGED_ROWS_MAX: usize = 8;
 /// The maximum number of brokers whose events the terminal lists, over all incidents.
 const BROKERS_MAX: usize = 4;
+/// The maximum number of reasons in the sentence about the longest outage.
+const REASONS_MAX: usize = 4;
 
 /// An episode in which its partition was unavailable, with its context.
 struct OutageEpisode<'a> {
@@ -84,7 +86,7 @@ pub(crate) fn longest_outage(
         Some(reason) => {
             text += &format!(". {}", human::capitalized(&reason.clause(&incident.events)))
         }
-        None => {}
+        None => text += &human::in_brackets("", partial_reasons(&episode.impact).iter()),
     }
 
     let only_some = episode
@@ -99,12 +101,25 @@ pub(crate) fn longest_outage(
 
     // Without this, the reader cannot tell how an outage can be longer than the load.
     if let Some(start) = open_since(run, episode) {
-        let start = human::measured(ms(start.as_nanos()));
-        text += &format!(
-            ". The outage began at {start}, and had not ended when isrlab stopped waiting"
-        );
+        let start = human::moment(ms(start.as_nanos()));
+        text += &format!(". The outage began at {start}, and still lasted when the load ended");
     }
     Some(text)
+}
+
+/// Returns the labels of the first reasons, for an outage in which no reason covers most of the time.
+/// Without any reason, returns the errors that producers got.
+fn partial_reasons(impact: &Impact) -> Vec<String> {
+    let reasons = impact.reasons.iter();
+    let reasons = reasons.filter(|reason| !matches!(reason, Reason::Only(_)));
+    let labels = reasons
+        .take(REASONS_MAX)
+        .map(Reason::to_string)
+        .collect_vec();
+    if labels.is_empty() {
+        return impact.errors.keys().map(|&name| name.to_owned()).collect();
+    }
+    labels
 }
 
 /// Returns the start of the longest outage of an episode, if that outage never ended.
@@ -126,7 +141,7 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
             .broker_events()
             .into_iter()
             .find_map(|event| Some((event, explain_timeout(event.kind, &run.spec)?)))?;
-        let at = human::measured(ms(event.at_ns));
+        let at = human::moment(ms(event.at_ns));
         let mut text = format!("broker {} gave up and exited at {at}", event.broker);
         if details.runs.len() > 1 {
             text += &format!(" under {}", run.spec.profile.name());
@@ -247,13 +262,20 @@ fn note(run: &RunDetails) -> Option<String> {
     (!clauses.is_empty()).then(|| clauses.join("; "))
 }
 
-/// Returns a line for each broker in each incident: `broker 1 stopped at 20.000 s, fenced at 29.512 s`.
+/// Returns a line for each broker in each incident: `broker 1 stopped at 20.00 s, fenced at 29.51 s`.
 fn broker_events(run: &RunDetails) -> Vec<String> {
     let all = run
         .log
         .broker_events()
         .into_iter()
         .into_group_map_by(|event| (event.broker, event.kind.name()));
+
+    // A broker can go on trying to register after clients have recovered. Its next start begins a new series.
+    let end_of_attempts = |first: &BrokerEvent| {
+        let starts = all.get(&(first.broker, BrokerChangeKind::Started.name()));
+        let mut times = starts.into_iter().flatten().map(|start| start.at_ns);
+        times.find(|&at_ns| at_ns > first.at_ns).unwrap_or(u64::MAX)
+    };
 
     let by_broker = run.incidents.iter().flat_map(|incident| {
         let end_ns = Impact::of(&incident.episodes).time.end;
@@ -262,9 +284,13 @@ fn broker_events(run: &RunDetails) -> Vec<String> {
             let at = human::moment(ms(event.at_ns));
 
             // An incident has only the first event of each kind.
+            let until_ns = match event.kind {
+                BrokerChangeKind::RegistrationRefused => end_of_attempts(event).max(end_ns),
+                _ => end_ns,
+            };
             let same = all[&(event.broker, event.kind.name())].iter();
             let times = same
-                .filter(|other| (event.at_ns..=end_ns).contains(&other.at_ns))
+                .filter(|other| (event.at_ns..=until_ns).contains(&other.at_ns))
                 .count();
             let text = match times {
                 0 | 1 => format!("{verb} at {at}"),

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use isrlab_protocol::formula::{Formula, MirrorFormula, ReaderKind};
 use isrlab_protocol::properties::lag::{BACKLOG, ERROR, MONOTONE};
 use isrlab_runner::PlanResults;
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Drained, ExcessRises, TaskState};
 use isrlab_sim::spec::{FaultEffect, PartitionAction, ShareGroupSpec};
 use isrlab_sim::summary::{
@@ -40,16 +40,40 @@ fn rate(per_s: f64) -> TableCell {
     })
 }
 
-/// Describes the progress of a reader, such as `is catching up`.
-fn describe(backlog: &Backlog) -> String {
+/// Returns the longest time in which a share group finished no record of a partition, unless its own work explains that.
+fn stall(run: &RunDetails, name: &str, partition: &PartitionLag) -> Option<SimDuration> {
+    let pause = partition.backlog.long_pause()?;
+    let group = share_group(run, name)?;
+    let poll_times =
+        (1..=group.members).map(|member| group.poll_time(member, partition.locks.largest_fetch));
+    let cycle = poll_times.max()? + group.fetch_interval;
+
+    // At the limit on locks, one slow job keeps the other members idle.
+    let was_blocked = partition.locks.time_at_limit * 2 >= pause;
+    // A record can wait for one cycle before its own begins.
+    (was_blocked || pause > cycle * 2).then_some(pause)
+}
+
+fn share_group<'a>(run: &'a RunDetails, name: &str) -> Option<&'a ShareGroupSpec> {
+    let mut groups = run.spec.lag.share_groups.iter();
+    groups.find(|group| group.name == name)
+}
+
+/// Describes the progress of the reader with this `name`, such as `is catching up`. `backlog` is the sum of `parts`.
+fn describe(run: &RunDetails, name: &str, backlog: &Backlog, parts: &[PartitionLag]) -> String {
+    // A sum can stay behind while its partitions take turns, and then it also rises by chance.
+    let grows =
+        backlog.growth_per_s() > 0.0 && parts.iter().any(|part| part.backlog.growth_per_s() > 0.0);
+    let has_stalled = parts.iter().any(|part| stall(run, name, part).is_some());
+
     match backlog.progress() {
         BacklogState::KeepsUp(_) if backlog.records_max == 0 => "no backlog".into(),
         BacklogState::KeepsUp(Some(at)) => format!("caught up at {}", time(at)),
-        BacklogState::KeepsUp(None) => match backlog.long_pause() {
+        BacklogState::KeepsUp(None) => match backlog.long_pause().filter(|_| has_stalled) {
             Some(pause) => format!("stalled for {}", time(SimTime::ZERO + pause)),
             None => "keeps up".into(),
         },
-        BacklogState::Behind if backlog.growth_per_s() > 0.0 => "falls further behind".into(),
+        BacklogState::Behind if grows => "falls further behind".into(),
         BacklogState::Behind if backlog.growth_per_s() < 0.0 => "is catching up".into(),
         BacklogState::Behind => "is behind".into(),
         BacklogState::Stuck(since) => format!("no progress since {}", time(since)),
@@ -63,6 +87,7 @@ fn describe(backlog: &Backlog) -> String {
 struct Rank {
     is_total: bool,
     is_stalled: bool,
+    is_growing: bool,
     is_behind: bool,
     records: i64,
 }
@@ -94,17 +119,20 @@ fn row(
 
     let progress = backlog.progress();
     let unprocessed = partition.map_or_else(|| reader.unprocessed(), |lag| lag.unprocessed);
+    let parts = partition.map_or(&reader.partitions[..], std::slice::from_ref);
+    let description = describe(run, name, backlog, parts);
     let progress_text = match (partition, progress) {
-        (Some(lag), BacklogState::Down(_)) => format!("task {} {}", lag.task, describe(backlog)),
+        (Some(lag), BacklogState::Down(_)) => format!("task {} {description}", lag.task),
         (_, BacklogState::KeepsUp(_)) if unprocessed > 0 => {
             format!("{} never completed", count(unprocessed))
         }
-        _ => describe(backlog),
+        _ => description,
     };
 
     let rank = Rank {
         is_total: partition.is_none(),
         is_stalled: matches!(progress, BacklogState::Stuck(_) | BacklogState::Down(_)),
+        is_growing: backlog.growth_per_s() > 0.0,
         is_behind: progress.is_behind(),
         records: backlog.records,
     };
@@ -226,7 +254,7 @@ fn removed_later_note(run: &RunDetails) -> Vec<String> {
     }
 
     vec![format!(
-        "the backlog includes {} that retention or the delivery limit removed after the load ended",
+        "the backlog includes {} that left it unprocessed after the load ended",
         human::counted(removed, "record")
     )]
 }
@@ -239,8 +267,7 @@ fn late_acknowledgements_note(run: &RunDetails) -> Vec<String> {
     }
 
     vec![format!(
-        "members acknowledged {} too late: the locks had expired (share.record.lock.duration.ms), \
-         or retention, a failover or an offset reset had dropped them",
+        "members acknowledged {} too late, when they no longer held the locks",
         human::counted(refused, "record")
     )]
 }
@@ -254,7 +281,7 @@ pub(crate) fn stalls(run: &RunDetails) -> Vec<String> {
             .partitions
             .iter()
             .filter(|partition| !partition.backlog.progress().is_behind())
-            .filter_map(|partition| Some((partition.backlog.long_pause()?, partition.index)))
+            .filter_map(|partition| Some((stall(run, name, partition)?, partition.index)))
             .max()?;
         Some(format!(
             "the share group {name} had a backlog in {}, but finished no record there for {}",
@@ -351,13 +378,7 @@ pub(crate) fn unprocessed(details: &Details) -> Vec<String> {
 
 /// Whether acknowledgements came too late, and a member of the group needs longer for a full poll than its lock lasts.
 fn outlasts_lock(run: &RunDetails, name: &str) -> bool {
-    let Some(group) = run
-        .spec
-        .lag
-        .share_groups
-        .iter()
-        .find(|group| group.name == name)
-    else {
+    let Some(group) = share_group(run, name) else {
         return false;
     };
 
@@ -392,8 +413,11 @@ fn why_unprocessed(run: &RunDetails, group: &str, partition: &PartitionLag) -> &
     if !partition.has_deleted && outlasts_lock(run, group) {
         "the members processed records for longer than their lock (share.record.lock.duration.ms), \
          so the records were delivered again, up to the delivery limit"
+    } else if !partition.has_deleted && spec.faults.is_empty() {
+        "the unprocessed records had too many deliveries"
     } else if !partition.has_deleted {
-        "the unprocessed records had too many deliveries, unless an offset reset or a truncated log skipped them"
+        // A fault can also make the group skip records, and the run does not count the two cases apart.
+        "the share group moved past some records without completing them"
     } else if has_retention && !deletes_by_hand {
         "the topic's retention deleted some records before the share group had processed them"
     } else {

@@ -6,6 +6,7 @@ use isrlab_runner::{
     Check, CheckId, CheckKind, CheckTotal, Excuse, MAIN_METRICS, Observed, Outcome, PlanResults,
     Status,
 };
+use isrlab_scenarios::Expectation;
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::MetricUnit;
@@ -70,7 +71,7 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
 
     for other in &problem.others {
         let since = other.check().violation.as_ref().map(|violation| {
-            let at = human::measured(human::ms(violation.at_ns));
+            let at = human::moment(human::ms(violation.at_ns));
             format!(", {} {at}", wording::time_label(other.check()))
         });
         let text = also(results, problem, other) + &since.unwrap_or_default();
@@ -117,7 +118,7 @@ pub(super) fn explained(results: &PlanResults, problem: &Problem<'_>) -> Entry {
 }
 
 /// Describes one of [`Problem::others`]. It has its cells and its excuse only if they differ from the main effect's.
-pub(super) fn also(results: &PlanResults, problem: &Problem<'_>, other: &Group<'_>) -> String {
+pub(super) fn also<'a>(results: &PlanResults, problem: &Problem<'a>, other: &Group<'a>) -> String {
     let mut cells = which_cells(results, other);
     if cells == which_cells(results, &problem.main) {
         cells.clear();
@@ -132,13 +133,22 @@ pub(super) fn also(results: &PlanResults, problem: &Problem<'_>, other: &Group<'
 
     let own = detailed_excuse(results, other.quoted());
     let is_same = own == detailed_excuse(results, problem.main.quoted());
-    describe(results, other, &cells, if is_same { "" } else { &own })
+    let excuse = if is_same { "" } else { &own };
+
+    let check = &other.quoted().check;
+    if other.is_same_loss(&problem.main)
+        && let Some((violation, cause)) = check.violation.as_ref().zip(check.cause_label())
+    {
+        let records = human::plural(violation.records, "more record was", "more records were");
+        return format!("{records} lost{cells}{excuse} (cause: {cause})");
+    }
+    describe(results, other, &cells, excuse)
 }
 
 /// Like [`excuse`], but names the setting that allows the violation. A line `also` has no `why` of its own.
 fn detailed_excuse(results: &PlanResults, total: &CheckTotal) -> String {
-    match total.check.allowed_by() {
-        Some(setting) if total.outcome == Outcome::Tolerated && !total.check.lost_every_copy() => {
+    match total.check.blamed_setting() {
+        Some(setting) if total.outcome == Outcome::Tolerated => {
             format!(", which {setting} allows")
         }
         _ => excuse(results, total).to_owned(),
@@ -300,14 +310,36 @@ fn warning(results: &PlanResults, group: &Group<'_>, metric: MetricId, cells: &s
         value = format!("{} of {}", count(highest), counted(offered, "record"));
     }
 
-    let trigger = harm.trigger.metric().name;
-    let advice = if is_count {
-        format!("expect {trigger} == 0")
-    } else {
-        format!("expect a limit on {trigger}")
-    };
     let clause = warning.clause.replace("{}", &value);
-    format!("{clause}{cells}. To fail on that, {advice}.")
+    let trigger = harm.trigger.metric().name;
+    let advice = match existing_limit(results, [metric, harm.trigger]) {
+        Some(sentence) => sentence,
+        None if is_count => format!("To fail on that, expect {trigger} == 0."),
+        None => format!("To fail on that, expect a limit on {trigger}."),
+    };
+    format!("{clause}{cells}. {advice}")
+}
+
+/// Names an expectation that reads one of the `metrics` of a harm, but did not judge that harm; `None` without any.
+fn existing_limit(results: &PlanResults, metrics: [MetricId; 2]) -> Option<String> {
+    let expectations = results.plan.scenario.expectations().iter();
+    let limits = expectations.filter(|expectation| {
+        let read = expectation.metrics();
+        read.iter().any(|metric| metrics.contains(&metric.id))
+    });
+    let is_untested = |limit: &&Expectation| {
+        let mut totals = results.about(CheckId::Expectation(limit.index()));
+        totals.any(|total| total.check.status == Status::NotTested)
+    };
+
+    let (limit, problem) = match limits.clone().find(is_untested) {
+        Some(limit) => (limit, "was not tested"),
+        None => (limits.clone().next()?, "does not cover that"),
+    };
+    Some(format!(
+        "The expectation \"{}\" {problem}.",
+        limit.sentence()
+    ))
 }
 
 /// Explains the cause of a failure, or names its suspect; empty without either.
@@ -316,27 +348,25 @@ fn why(check: &Check) -> String {
         return check.explanation();
     };
 
-    let mut text = match check.allowed_by() {
-        Some(_) if check.lost_every_copy() => format!(
+    let mut text = match check.blamed_setting() {
+        None if check.lost_every_copy() => format!(
             "Faults destroyed records on every replica, so no value of min.insync.replicas helps (cause: {label})."
         ),
         Some(setting) if setting == label => format!("{setting} allows that."),
-        // The setting only withdraws the guarantee. Another version does no such harm with the same setting.
-        Some(_) if cause.is_known_bug() => format!("{label}."),
         Some(setting) => format!("{setting} allows that (cause: {label})."),
         // The explanation below already says that the cause is unknown. If the user's rule is to blame, the label
         // names that rule instead, and the next arm prints it.
         None if cause == Cause::Unknown && label == cause.name() => String::new(),
-        None if cause == Cause::Unknown => format!("The cause is {label}."),
-        None => format!("{label}."),
+        None if cause.is_known_bug() || check.allowed_by().is_none() && cause != Cause::Unknown => {
+            format!("{label}.")
+        }
+        None => format!("The cause is {label}."),
     };
     text = joined(&text, " ", &check.explanation());
     if cause.is_known_bug() {
         text += &format!(" See {}.", isrlab_runner::page_of(cause));
-        if let Some(setting) = check.allowed_by() {
-            text += &format!(" With {setting}, Kafka promises nothing for these records.");
-        }
     }
+    text = joined(&text, " ", &wording::withdrawn_promise(check));
     if check.excuse == Some(Excuse::AllowedBySettings) {
         text += " --strict fails on such a loss.";
     } else if check.kind == CheckKind::AllowedLoss && check.outcome.is_failure() {

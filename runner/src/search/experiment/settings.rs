@@ -4,8 +4,10 @@
 //! [`Experiment::test_against_chance`] rules this out with more seeds.
 
 use isrlab_protocol::Profile;
-use isrlab_scenarios::{Reversal, ReversalKind, Scenario, Untried};
+use isrlab_protocol::properties::Property;
+use isrlab_scenarios::{Reversal, ReversalKind, Safeguard, Scenario, Untried};
 use isrlab_sim::Retest;
+use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 
 use super::repetitions::{Experiment, Variant};
@@ -98,12 +100,12 @@ impl Experiment<'_, '_> {
         explanation.untried.clone_from(&changes.untried);
         let mut variants = Vec::new();
         for &variant in &changes.variants {
-            match self.unrelated_setting(variant, check) {
-                Some(key) => explanation.untried.push(Untried::Unrelated(key.to_owned())),
+            match self.useless_change(variant, check) {
+                Some(untried) if explanation.untried.contains(&untried) => {}
+                Some(untried) => explanation.untried.push(untried),
                 None => variants.push(variant),
             }
         }
-        explanation.untried.dedup();
 
         let repetitions = variants.iter();
         let repetitions = repetitions.map(|&variant| self.repetition(variant, first.seed));
@@ -149,11 +151,11 @@ impl Experiment<'_, '_> {
         Ok(())
     }
 
-    /// Returns the key of the setting that `variant` changes, if that setting is unrelated to the failed `check`.
+    /// Returns why `variant` is not worth trying for a failed `check`; `None` if it is.
     ///
-    /// A setting is unrelated if the check failed because of a loss that Kafka allows, and the variant changes none of
-    /// the settings that allow the loss. A lower value of such a setting only allows more.
-    fn unrelated_setting(&self, variant: usize, check: &Check) -> Option<&str> {
+    /// A lower `min.insync.replicas` is no remedy for a loss. And if Kafka allows the loss, only a higher value of a
+    /// setting that allows it can help other than by chance.
+    fn useless_change(&self, variant: usize, check: &Check) -> Option<Untried> {
         let Variant { change, cell } = &self.variants[variant];
         let (RunDifference::Setting { key, .. } | RunDifference::WithoutOverride { key, .. }) =
             change
@@ -161,12 +163,16 @@ impl Experiment<'_, '_> {
             return None;
         };
 
-        let mut named = check.allowing_settings.as_ref()?.iter();
         let own = &self.original.spec;
+        if is_about_loss(check) && Safeguard::MinIsr.is_lowered(own, &cell.spec) {
+            return Some(Untried::UnsafeValue(key.clone()));
+        }
+
+        let mut named = check.allowing_settings.as_ref()?.iter();
         let changes_named = named.any(|setting| {
             setting.differs(own, &cell.spec) && !setting.is_lowered(own, &cell.spec)
         });
-        (!changes_named).then_some(key)
+        (!changes_named).then(|| Untried::Unrelated(key.clone()))
     }
 
     /// Runs more seeds of the original cell until the check `id` has failed in [`FAILURES_NEEDED`] runs, or until the
@@ -274,6 +280,23 @@ fn change_of(reversal: Reversal) -> RunDifference {
             is_property,
         },
     }
+}
+
+/// Whether a check failed because records were lost, or could have been.
+fn is_about_loss(check: &Check) -> bool {
+    let properties = [
+        Property::CommittedIsKept,
+        Property::ReadConsistent,
+        Property::NoDivergence,
+        Property::CandidatesComplete,
+    ];
+    let metrics = [MetricId::RecordsLost, MetricId::RecordsReadThenLost];
+    let measured = check
+        .measurement
+        .as_ref()
+        .map_or("", |value| &value.quantity);
+    properties.into_iter().any(|property| check.is(property))
+        || metrics.iter().any(|id| measured.contains(id.metric().name))
 }
 
 /// Counts the runs in which the check `id` failed.

@@ -130,6 +130,11 @@ impl Tracker {
         self.truncations
     }
 
+    /// Whether the controller has fenced this broker.
+    pub(crate) fn is_fenced(&self, broker: BrokerIndex) -> bool {
+        self.is_fenced[broker]
+    }
+
     /// Whether any leader of the partition has committed a record.
     pub(crate) fn has_committed(&self, partition: PartitionIndex) -> bool {
         self.partitions[partition].committed > 0
