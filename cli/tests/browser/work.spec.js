@@ -211,13 +211,18 @@ async function leaveAndReturn({ playwright, browserName, launchOptions, channel 
     ...launchOptions,
     channel,
     ignoreDefaultArgs: hasCache ? ["--disable-back-forward-cache"] : [],
-    firefoxUserPrefs: { "browser.sessionhistory.max_total_viewers": hasCache ? 5 : 0 },
+    firefoxUserPrefs: {
+      "fission.bfcacheInParent": true,
+      "browser.sessionhistory.max_total_viewers": hasCache ? 5 : 0,
+    },
   });
   try {
     const page = await browser.newPage({ viewport: DESKTOP.viewport });
     await page.goto("data:text/html,<title>Before</title>");
     await page.goto(url);
     await addFault(page, 10, 1);
+    // Firefox does not cache a page that waits for a response.
+    await expect(page.locator("#tracing")).toBeHidden();
     await page.evaluate(() => (window.isCached = true));
     await go(page, -1);
     const read = (query) => () => page.evaluate(query).catch(() => null);
@@ -339,7 +344,8 @@ testBothBackends("the form of a fault recovers from a wrong time", async (open) 
   const page = await open(PHONE);
   for (const id of [1, 2, 3]) await addFault(page, 30 * id - 20, id, "Pause");
   const enterStart = async (time) => {
-    await startOfFault(page).fill(time);
+    await startOfFault(page).selectText();
+    await startOfFault(page).pressSequentially(time);
     await startOfFault(page).press("Enter");
   };
   const select = async (name) => {
