@@ -40,6 +40,7 @@ pub use partition::{
 };
 use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
+pub(crate) use partition_set::PartitionSet;
 pub(crate) use progress::{Duty, Occasion};
 pub(crate) use record::label;
 pub use record::{MetadataChange, MetadataRecord, TopicSetting};

@@ -1,4 +1,4 @@
-//! A bit set of partitions, for the controller's indexes.
+//! A bit set of partitions, for the indexes of controllers and brokers.
 //!
 //! Each *word* has 64 partitions. For example, partition 70 is bit 6 of word 1.
 
@@ -10,13 +10,13 @@ use crate::controller::PartitionIndex;
 ///
 /// The last word is never zero, so that equal sets compare and hash as equal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct PartitionSet {
+pub(crate) struct PartitionSet {
     /// Up to 64 partitions need no allocation.
     words: SmallVec<[u64; 1]>,
 }
 
 impl PartitionSet {
-    fn insert(&mut self, partition: PartitionIndex) {
+    pub(crate) fn insert(&mut self, partition: PartitionIndex) {
         let (word, bit) = position(partition);
         if word >= self.words.len() {
             self.words.resize(word + 1, 0);
@@ -42,6 +42,11 @@ impl PartitionSet {
         } else {
             self.remove(partition)
         }
+    }
+
+    pub(crate) fn contains(&self, partition: PartitionIndex) -> bool {
+        let (word, bit) = position(partition);
+        self.words.get(word).is_some_and(|bits| bits & bit != 0)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -50,6 +50,7 @@ impl ZooKeeperController {
         state.isr = isr;
         state.leader_epoch += 1;
         state.partition_epoch += 1;
+        self.review_reassignment(partition);
     }
 
     /// Whether a partition is offline, or has no live leader.

@@ -8,6 +8,7 @@
 
 use super::ZooKeeperController;
 use crate::TimeMs;
+use crate::controller::kraft::PartitionSet;
 use crate::controller::kraft::{ControllerError, contains_all, without};
 use crate::controller::{BrokerIndex, PartitionIndex};
 
@@ -15,10 +16,20 @@ use crate::controller::{BrokerIndex, PartitionIndex};
 /// two writes to ZooKeeper.
 const REMOVAL_MS: TimeMs = TimeMs(5);
 
+/// The partitions whose reassignment has not ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Reassignments {
+    /// The partitions in the order of their latest requests.
+    order: Vec<PartitionIndex>,
+    all: PartitionSet,
+    /// The partitions that do not wait for their ISR. The controller need not visit any other.
+    ready: PartitionSet,
+}
+
 impl ZooKeeperController {
     /// Whether any partition has a reassignment that has not ended.
     pub(crate) fn is_reassigning(&self) -> bool {
-        !self.reassigning.is_empty()
+        !self.reassigning.order.is_empty()
     }
 
     /// Starts to move a partition to other replicas. It keeps the old ones until all new ones are
@@ -36,7 +47,7 @@ impl ZooKeeperController {
         let current = self
             .partition(partition)
             .ok_or(ControllerError::UnknownTopicOrPartition)?;
-        if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
+        if self.reassigning.all.contains(partition) && !self.rules.replaces_reassignments {
             return Err(ControllerError::ReassignmentInProgress);
         }
         if current.replicas[..] == *replicas && !self.rules.replaces_reassignments {
@@ -111,9 +122,41 @@ impl ZooKeeperController {
             self.write(partition, leader, isr, recovery);
         }
 
-        self.reassigning.retain(|other| *other != partition);
-        self.reassigning.push(partition);
+        let Reassignments { order, all, .. } = &mut self.reassigning;
+        if all.contains(partition) {
+            order.retain(|other| *other != partition);
+        }
+        order.push(partition);
+        all.insert(partition);
+        self.review_reassignment(partition);
         Ok(())
+    }
+
+    /// Updates [`Reassignments::ready`]. Call this after each change of a partition's replicas or ISR.
+    pub(super) fn review_reassignment(&mut self, partition: PartitionIndex) {
+        let is_removal_due = self.partitions[partition].isr_removal_due_ms.is_some();
+        let is_ready = self.reassigning.all.contains(partition)
+            && (is_removal_due || !self.waits_for_isr(partition));
+        self.reassigning.ready.set(partition, is_ready);
+    }
+
+    /// Takes a `step` in each ready reassignment, in their order. The step returns whether the reassignment has ended.
+    fn step_reassignments(&mut self, step: impl Fn(&mut Self, PartitionIndex) -> bool) {
+        if self.reassigning.ready.is_empty() {
+            return;
+        }
+
+        let mut order = std::mem::take(&mut self.reassigning.order);
+        order.retain(|&partition| {
+            if !self.reassigning.ready.contains(partition) {
+                return true;
+            }
+            let has_ended = step(self, partition);
+            self.reassigning.all.set(partition, !has_ended);
+            self.review_reassignment(partition);
+            !has_ended
+        });
+        self.reassigning.order = order;
     }
 
     /// Whether a reassignment waits for replicas to join the ISR. From 2.4 on it does not if it adds
@@ -127,27 +170,25 @@ impl ZooKeeperController {
     /// Completes all pending removals of replicas immediately. Kafka's controller has one thread,
     /// so it finishes them before it handles the next request.
     pub(super) fn finish_removals(&mut self) {
-        for partition in std::mem::take(&mut self.reassigning) {
-            if self.partitions[partition].isr_removal_due_ms.is_some() {
-                self.finish_removal(partition);
-            } else {
-                self.reassigning.push(partition);
+        self.step_reassignments(|controller, partition| {
+            let is_removal_due = controller.partitions[partition]
+                .isr_removal_due_ms
+                .is_some();
+            if is_removal_due {
+                controller.finish_removal(partition);
             }
-        }
+            is_removal_due
+        });
     }
 
     /// Advances all reassignments. Returns when the next removal of replicas is due.
     pub(super) fn continue_reassignments(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
-        for partition in std::mem::take(&mut self.reassigning) {
-            let has_ended = self.continue_reassignment(partition, now_ms);
-            if !has_ended {
-                self.reassigning.push(partition);
-            }
-        }
-
-        self.reassigning
-            .iter()
-            .filter_map(|&partition| self.partitions[partition].isr_removal_due_ms)
+        self.step_reassignments(|controller, partition| {
+            controller.continue_reassignment(partition, now_ms)
+        });
+        let ready = self.reassigning.ready.iter();
+        ready
+            .filter_map(|partition| self.partitions[partition].isr_removal_due_ms)
             .min()
     }
 
