@@ -6,7 +6,7 @@
 //! [`retest_and_lengthen`] and [`needed_fixes`] are the rules. [`confirm_causes`] applies them to each violation of a
 //! guarantee, because `--allow` needs its cause. The runner applies them to other failed checks, and to settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::engine::SimDuration;
 use crate::event::{Cause, PartitionIndex};
@@ -77,19 +77,22 @@ pub fn needed_fixes<E>(
 
 /// What a run has found. The fields are those of [`Findings`].
 struct RunFindings {
+    /// Sorted by partition, and then by time.
     violations: Vec<PartitionViolation>,
     recovery: Recovery,
     stalled_by: BTreeMap<PartitionIndex, Vec<Cause>>,
-    excused_partitions: Vec<PartitionIndex>,
+    excused_partitions: BTreeSet<PartitionIndex>,
 }
 
 impl RunFindings {
     fn of(findings: &Findings) -> Self {
+        let mut violations = findings.violations.clone();
+        violations.sort_by_key(|violation| violation.partition);
         RunFindings {
-            violations: findings.violations.clone(),
+            violations,
             recovery: findings.recovery,
             stalled_by: findings.stalled_by.clone(),
-            excused_partitions: findings.excused_partitions.clone(),
+            excused_partitions: findings.excused_partitions.iter().copied().collect(),
         }
     }
 
@@ -103,11 +106,15 @@ impl RunFindings {
         &self,
         original: &PartitionViolation,
     ) -> impl Iterator<Item = &PartitionViolation> {
-        self.violations.iter().filter(|other| {
-            other.partition == original.partition
-                && other.property == original.property
-                && other.allowed_by == original.allowed_by
-        })
+        let first = self
+            .violations
+            .partition_point(|other| other.partition < original.partition);
+        self.violations[first..]
+            .iter()
+            .take_while(|other| other.partition == original.partition)
+            .filter(|other| {
+                other.property == original.property && other.allowed_by == original.allowed_by
+            })
     }
 
     /// Returns the bugs of `profile` that the events blame for a violation, the likeliest first.
@@ -315,7 +322,7 @@ pub(crate) fn confirm_causes<E>(
     };
 
     let mut causes = Vec::new();
-    for violation in &first.violations {
+    for violation in &findings.violations {
         causes.push(repetitions.causes(violation, &first)?);
     }
     findings.replace_causes(causes);

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::Hash;
 use std::ops::Range;
 
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::BrokerChangeKind::{
     Fenced, Paused, Registered, Resumed, ShutdownTimedOut, ShuttingDown, Started, Stopped, Unfenced,
 };
-use isrlab_sim::event::{BrokerChange, Change, PartitionIndex, QuorumState, Scope};
+use isrlab_sim::event::{BrokerChange, Cause, Change, PartitionIndex, QuorumState, Scope};
 use isrlab_sim::spec::{ClusterSpec, FaultEffect, Node, ProducerSpec};
 use isrlab_sim::summary::{EndedWait, HwPause, RunSummary, WaitEnd};
 use itertools::{Itertools, chain, izip};
@@ -36,6 +37,11 @@ pub(super) struct RunFacts<'a> {
     pub old_controller_waits: Vec<(i32, Range<u64>)>,
     /// The topics with records that no follower can fetch.
     pub oversized_topics: BTreeSet<String>,
+    /// The `min.insync.replicas` of each partition at time 0.
+    first_min_isrs: Vec<u32>,
+    /// See [`PartitionFacts::isr_changes`].
+    isr_changes: HashMap<PartitionIndex, Vec<&'a (SimTime, Change)>>,
+    stuck_isrs: HashMap<PartitionIndex, Vec<(SimTime, Cause)>>,
     bursts: HashMap<PartitionIndex, Vec<&'a ErrorBurst>>,
     /// The periods in which a leader had uncommitted records, and its high watermark stood still.
     stalls: HashMap<PartitionIndex, Periods>,
@@ -53,6 +59,17 @@ fn stalls_by<K: Eq + Hash>(pauses: &[HwPause], key: impl Fn(&HwPause) -> K) -> H
         .collect()
 }
 
+/// Returns the partition of a change that concerns an ISR or `min.insync.replicas`.
+fn isr_partition(change: &Change) -> Option<PartitionIndex> {
+    match change {
+        Change::Isr(isr) => Some(isr.partition),
+        Change::IsrProposed { partition, .. }
+        | Change::IsrRefused { partition, .. }
+        | Change::MinIsr { partition, .. } => Some(*partition),
+        _ => None,
+    }
+}
+
 impl<'a> RunFacts<'a> {
     pub(super) fn new(log: &'a RunLog, spec: &'a ClusterSpec, summary: &'a RunSummary) -> Self {
         let topic_and_leader = |pause: &HwPause| {
@@ -61,6 +78,18 @@ impl<'a> RunFacts<'a> {
         };
         let names = spec.faults.iter().map(|fault| &fault.name);
         let occurrences = log.occurrences(spec.faults.len(), summary.duration_ns);
+        let isr_changes = log
+            .changes
+            .iter()
+            .filter_map(|entry @ (_, change)| Some((isr_partition(change)?, entry)));
+        let stuck_isrs = log
+            .stuck_isrs
+            .iter()
+            .map(|&(at, partition, bug)| (partition, (at, bug)));
+        let first_min_isrs = spec
+            .partitions()
+            .map(|partition| partition.min_isr(&spec.replication));
+
         RunFacts {
             log,
             spec,
@@ -72,6 +101,9 @@ impl<'a> RunFacts<'a> {
             quorum_outages: log.quorum_outages(u64::MAX),
             old_controller_waits: log.old_controller_waits(),
             oversized_topics: oversized_topics(spec, summary),
+            first_min_isrs: first_min_isrs.collect(),
+            isr_changes: isr_changes.into_group_map(),
+            stuck_isrs: stuck_isrs.into_group_map(),
             bursts: log.bursts.iter().into_group_map_by(|burst| burst.partition),
             stalls: stalls_by(&summary.hw_pauses, |pause| pause.partition),
             leader_stalls: stalls_by(&summary.hw_pauses, topic_and_leader),
@@ -191,18 +223,29 @@ impl PartitionFacts<'_> {
     }
 
     fn min_isr_at(&self, at_ns: u64) -> usize {
-        let changes = self.run.log.changes.iter();
-        let earlier = changes.take_while(|(at, _)| at.as_nanos() <= at_ns);
+        let earlier = self
+            .isr_changes()
+            .take_while(|(at, _)| at.as_nanos() <= at_ns);
         let values = earlier.filter_map(|(_, change)| match *change {
-            Change::MinIsr { partition, value } if partition == self.index => Some(value),
+            Change::MinIsr { value, .. } => Some(value),
             _ => None,
         });
+        let initial = self.run.first_min_isrs.get(self.index.index()).copied();
+        values.last().or(initial).unwrap_or(1) as usize
+    }
 
-        let spec = self.run.spec;
-        let mut partitions = spec.topics.iter().flat_map(|topic| &topic.partitions);
-        let own = partitions.nth(self.index.index());
-        let initial = own.map_or(1, |own| own.min_isr(&spec.replication));
-        values.last().unwrap_or(initial) as usize
+    /// Returns the partition's proposed, refused and made ISR changes, and its changes of `min.insync.replicas`.
+    pub(super) fn isr_changes(&self) -> impl Iterator<Item = &(SimTime, Change)> {
+        let own = self.run.isr_changes.get(&self.index);
+        own.into_iter().flatten().copied()
+    }
+
+    /// Returns each report that a bug keeps the leader from changing the ISR.
+    pub(super) fn stuck_isrs(&self) -> &[(SimTime, Cause)] {
+        self.run
+            .stuck_isrs
+            .get(&self.index)
+            .map_or(&[], Vec::as_slice)
     }
 
     /// Returns whether writes to this partition do not need the node.

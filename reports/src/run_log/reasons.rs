@@ -371,16 +371,13 @@ fn wait_for_paused_controller(
         .alter_partition_version()?;
 
     let time = pause.start_ns()..pause.end_ns();
-    let changes = facts.run.log.changes.iter();
+    let changes = facts.isr_changes();
     let mut changes = changes.filter(|(at, _)| time.contains(&at.as_nanos()));
     let (leader, proposed_ns) = changes.find_map(|(at, change)| match *change {
-        Change::IsrProposed {
-            partition, broker, ..
-        } if partition == facts.index => Some((broker, at.as_nanos())),
+        Change::IsrProposed { broker, .. } => Some((broker, at.as_nanos())),
         _ => None,
     })?;
-    let made = changes
-        .find(|(_, change)| matches!(change, Change::Isr(isr) if isr.partition == facts.index));
+    let made = changes.find(|(_, change)| matches!(change, Change::Isr(_)));
 
     let timeout_ns = facts
         .run
@@ -395,21 +392,18 @@ fn wait_for_paused_controller(
 /// Blames a Kafka bug that makes the leader's requests to change the ISR fail. The leader then cannot remove a failed
 /// follower, so the high watermark keeps waiting for that follower.
 fn refused_removal(facts: &PartitionFacts<'_>, analysis: &mut Analysis) {
-    let log = facts.run.log;
     let time = analysis.impact.time.clone();
     // An election clears a stuck ISR, so ignore reports from before the current leader was elected.
     let (elected_at, _) = facts.history.leadership_at(time.start);
-    let report = log.stuck_isrs.iter().find(|(at, partition, _)| {
-        *partition == facts.index && (elected_at..time.end).contains(&at.as_nanos())
-    });
-    let Some(&(stuck_at, _, bug)) = report else {
+    let mut reports = facts.stuck_isrs().iter();
+    let report = reports.find(|(at, _)| (elected_at..time.end).contains(&at.as_nanos()));
+    let Some(&(stuck_at, bug)) = report else {
         return;
     };
 
     let stuck = stuck_at.as_nanos().max(time.start)..time.end;
-    let was_refused = log.changes.iter().any(|(at, change)| {
-        matches!(change, Change::IsrRefused { partition, .. } if *partition == facts.index)
-            && stuck.contains(&at.as_nanos())
+    let was_refused = facts.isr_changes().any(|(at, change)| {
+        matches!(change, Change::IsrRefused { .. }) && stuck.contains(&at.as_nanos())
     });
     if was_refused {
         let blocked = analysis.blocked_by(is_follower).within(&stuck);
@@ -841,7 +835,7 @@ fn mirror_fault(facts: &PartitionFacts<'_>, impact: &mut Impact) {
             .rfind(|fault| fault.start_ns() <= impact.time.end)?;
         let is_near = impact.time.start <= last.end_ns() || impact.duplicated > 0;
         let writes =
-            matches!(&last.scope, Scope::Reader(targets) if targets.contains(&facts.index));
+            matches!(&last.scope, Scope::Reader(targets) if targets.binary_search(&facts.index).is_ok());
         (is_near && writes).then_some((last.start_ns(), *name))
     });
     if let Some((_, name)) = starts.max() {

@@ -49,6 +49,7 @@ impl Scenario {
             return entries;
         };
 
+        let line_of = sources.line_finder();
         for section in SECTIONS {
             let section_at = self.blueprint.root.entry(section);
             for (index, (name, table)) in tables(&mut values, section).into_iter().enumerate() {
@@ -61,8 +62,8 @@ impl Scenario {
 
                     let span = table_at.entry(key).span;
                     let origin = sources.layer(span).origin();
-                    let place = match sources.position(span) {
-                        Some(position) => format!("{origin}:{}", position.line),
+                    let place = match line_of(span) {
+                        Some(line) => format!("{origin}:{line}"),
                         None => origin.to_owned(),
                     };
                     entries.push(ScenarioKey {

@@ -146,6 +146,20 @@ impl Sources {
         (!span.is_override()).then(|| position(text.as_bytes(), range.start))
     }
 
+    /// Returns a function that gives the line of [`Self::position`]. Use it for many spans: it reads the texts only once.
+    pub(crate) fn line_finder(&self) -> impl Fn(SourceSpan) -> Option<usize> {
+        let line_ends = |layer: &Layer| -> Vec<usize> {
+            layer.text().match_indices('\n').map(|(at, _)| at).collect()
+        };
+        let by_layer: Vec<_> = self.iter().map(|(_, layer)| line_ends(layer)).collect();
+        move |span| {
+            let (_, range) = self.locate(span);
+            let earlier_lines =
+                by_layer[self.index_of(span)].partition_point(|&end| end < range.start);
+            (!span.is_override()).then_some(earlier_lines + 1)
+        }
+    }
+
     /// Returns the line in which a span starts; `None` if it may hold a secret.
     pub(crate) fn snippet(&self, span: SourceSpan) -> Option<Snippet> {
         let (text, Range { start, end }) = self.locate(span);

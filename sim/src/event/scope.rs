@@ -24,9 +24,9 @@ pub enum Scope {
         /// The id of the broker whose own connections these are, if the fault names one.
         client: Option<i32>,
     },
-    /// These partitions, on whichever brokers they are.
+    /// These partitions in ascending order, on whichever brokers they are.
     Partitions(Vec<PartitionIndex>),
-    /// A mirror or a share group, with the partitions that it writes to.
+    /// A mirror or a share group, with the partitions that it writes to in ascending order.
     Reader(Vec<PartitionIndex>),
 }
 
@@ -74,7 +74,7 @@ impl Scope {
                 from.as_deref().is_none_or(is_involved) && to.as_deref().is_none_or(is_involved)
             }
             Scope::Partitions(partitions) | Scope::Reader(partitions) => {
-                partitions.contains(&partition)
+                partitions.binary_search(&partition).is_ok()
             }
         }
     }

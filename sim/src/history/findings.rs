@@ -15,6 +15,9 @@ use isrlab_protocol::profile::Defect;
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset};
 
+/// The number of violations that a new one is compared with. A large cluster can have one in each partition.
+const RECENT_VIOLATIONS: usize = 64;
+
 /// The result of checking one history. Every report takes its numbers from here.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Findings {
@@ -107,6 +110,25 @@ pub struct PartitionViolation {
 }
 
 impl PartitionViolation {
+    /// Whether two violations differ only in their times and their records.
+    fn is_like(&self, other: &Self) -> bool {
+        let key = |one: &Self| {
+            (
+                one.partition,
+                one.broker,
+                one.property,
+                one.cause,
+                one.allowed_by,
+            )
+        };
+        key(self) == key(other)
+    }
+
+    fn absorb(&mut self, other: &Self) {
+        self.at = self.at.min(other.at);
+        self.records += other.records;
+    }
+
     /// Returns a violation that no setting allows and that affects no records.
     pub(super) fn new(
         property: Property,
@@ -340,22 +362,33 @@ impl Findings {
             return;
         }
 
+        let mut losses_by_partition = BTreeMap::<_, Vec<usize>>::new();
+        for (index, loss) in self.losses.iter().enumerate() {
+            losses_by_partition
+                .entry(loss.partition)
+                .or_default()
+                .push(index);
+        }
+
         let violations = std::mem::take(&mut self.violations).into_iter().zip(causes);
         let replacements =
             violations.flat_map(|(old, causes)| causes.into_iter().map(move |cause| (old, cause)));
         for (old, cause) in replacements {
             if old.property == Property::CommittedIsKept {
-                for loss in &mut self.losses {
-                    let is_of_violation = loss.partition == old.partition
-                        && loss.cause == old.cause
-                        && loss.allowed_by == old.allowed_by;
-                    if is_of_violation {
+                for &index in losses_by_partition
+                    .get(&old.partition)
+                    .into_iter()
+                    .flatten()
+                {
+                    let loss = &mut self.losses[index];
+                    if loss.cause == old.cause && loss.allowed_by == old.allowed_by {
                         loss.cause = cause;
                     }
                 }
             }
             self.add(PartitionViolation { cause, ..old });
         }
+        self.merge_violations();
     }
 
     /// Records the result of a check that is not about single records.
@@ -410,31 +443,42 @@ impl Findings {
         }
     }
 
-    /// Adds a violation, or its records to an equal one of the same partition.
+    /// Adds a violation, or its records to a recent equal one. [`Self::merge_violations`] finds any other equal one.
     #[cold]
     pub(super) fn add(&mut self, violation: PartitionViolation) {
         self.evaluations
             .record(violation.property, Evaluation::Violated(violation.cause));
 
-        let key = |violation: &PartitionViolation| {
-            (
-                violation.partition,
-                violation.broker,
-                violation.property,
-                violation.cause,
-                violation.allowed_by,
-            )
-        };
-        match self
-            .violations
-            .iter_mut()
-            .rfind(|existing| key(existing) == key(&violation))
-        {
-            Some(existing) => {
-                existing.at = existing.at.min(violation.at);
-                existing.records += violation.records;
-            }
-            None => self.violations.push(violation),
+        let mut recent = self.violations.iter_mut().rev().take(RECENT_VIOLATIONS);
+        if let Some(existing) = recent.find(|existing| existing.is_like(&violation)) {
+            return existing.absorb(&violation);
         }
+
+        // A long list is merged before it would grow. The spare room then keeps merges rare.
+        if self.violations.len() >= self.violations.capacity().max(RECENT_VIOLATIONS) {
+            self.merge_violations();
+            self.violations.reserve(self.violations.len());
+        }
+        self.violations.push(violation);
+    }
+
+    /// Adds each violation to the first equal one. Call this after the last [`Self::add`].
+    pub(super) fn merge_violations(&mut self) {
+        let mut merged: Vec<PartitionViolation> = Vec::with_capacity(self.violations.len());
+        let mut indices_by_partition = BTreeMap::<_, Vec<usize>>::new();
+        for violation in &self.violations {
+            let indices = indices_by_partition.entry(violation.partition).or_default();
+            match indices
+                .iter()
+                .find(|&&index| merged[index].is_like(violation))
+            {
+                Some(&index) => merged[index].absorb(violation),
+                None => {
+                    indices.push(merged.len());
+                    merged.push(*violation);
+                }
+            }
+        }
+        self.violations = merged;
     }
 }

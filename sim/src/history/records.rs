@@ -500,8 +500,9 @@ impl HistoryChecker {
         let needs_commit =
             acks != Acks::All && outcome == Outcome::Acknowledged && self.config.observes_commits;
         let has_offsets = needs_commit && acks == Acks::Leader;
-        let awaited_copies = has_offsets.then(|| stream.copies(batch).clone());
-        let batching = match &awaited_copies {
+        let copies = (acks != Acks::None).then(|| stream.settle(batch, outcome));
+        let awaited_copies = copies.as_ref().filter(|_| has_offsets);
+        let batching = match awaited_copies {
             Some(copies) if copies.is_irregular(outcome) => Batching::Irregular,
             _ => Batching::Regular,
         };
@@ -523,7 +524,7 @@ impl HistoryChecker {
                 self.waits.fail(part, now);
             } else if !needs_commit {
                 self.waits.resolve(part, fate, now);
-            } else if let Some(copies) = &awaited_copies {
+            } else if let Some(copies) = awaited_copies {
                 let replicas = &self.partitions[partition].replicas;
                 self.waits.await_commit(part, &copies.spans, replicas, now);
             } else {
@@ -552,10 +553,6 @@ impl HistoryChecker {
                     .add_unacknowledged(acks, limit, latency, offer.records);
             }
         });
-
-        if acks != Acks::None {
-            stream.settle(batch, outcome);
-        }
 
         // An idle stream returns the memory that `ProducerHistory::stream` has lent it.
         let is_idle = stream.buffered.is_empty() && stream.open.is_empty();

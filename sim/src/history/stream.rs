@@ -231,9 +231,9 @@ impl StreamHistory {
         }
     }
 
-    /// Records the outcome of a batch that waited for a response.
+    /// Records the outcome of a batch that waited for a response, and returns its copies.
     #[inline]
-    pub(crate) fn settle(&mut self, batch: Batch, outcome: Outcome) {
+    pub(crate) fn settle(&mut self, batch: Batch, outcome: Outcome) -> Copies {
         let index = self.open.iter().position(|open| open.first == batch.first);
         let copies = match index {
             Some(index) => self.open.swap_remove(index),
@@ -244,8 +244,15 @@ impl StreamHistory {
             self.irregularities
                 .get_or_insert_default()
                 .irregular
-                .insert(batch.first, Copies { outcome, ..copies });
+                .insert(
+                    batch.first,
+                    Copies {
+                        outcome,
+                        ..copies.clone()
+                    },
+                );
         }
+        copies
     }
 
     /// Returns the open and the irregular batches.

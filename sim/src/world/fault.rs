@@ -341,6 +341,12 @@ fn new_log_end(event: &Event<'_>) -> Option<(event::PartitionReplica, Offset)> {
     }
 }
 
+fn ascending(partitions: impl Iterator<Item = PartitionIndex>) -> Vec<PartitionIndex> {
+    let mut sorted: Vec<_> = partitions.collect();
+    sorted.sort_unstable();
+    sorted
+}
+
 impl Cluster {
     /// Passes the events that the last handler emitted to the faults that wait for a trigger.
     ///
@@ -511,7 +517,7 @@ impl Cluster {
                 Scope::Partitions(vec![index_of(partition)])
             }
             FaultEffect::Admin(Elect(partitions, _)) => {
-                Scope::Partitions(partitions.iter().map(index_of).collect())
+                Scope::Partitions(ascending(partitions.iter().map(index_of)))
             }
             FaultEffect::Admin(Reassign(moves)) => {
                 Scope::Partitions(moves.targets.keys().map(index_of).collect())
@@ -521,7 +527,7 @@ impl Cluster {
             }
             &FaultEffect::Mirror { mirror, .. } => {
                 let copies = self.spec.lag.mirrors[mirror].partitions.iter();
-                Scope::Reader(copies.map(|(_, target)| index_of(target)).collect())
+                Scope::Reader(ascending(copies.map(|(_, target)| index_of(target))))
             }
             FaultEffect::ShareWrites { .. } => Scope::Reader(Vec::new()),
         }
