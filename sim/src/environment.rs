@@ -16,7 +16,7 @@ use crate::hardware::scheduled::{NodeId, Scheduled, ShareEvent};
 use crate::monitor::{Monitor, Reporter};
 use crate::summary::TimestampStats;
 use crate::timestamps::Timestamps;
-use crate::view::LatestLeader;
+use crate::view::{LatestLeader, LogVersions};
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{
@@ -38,6 +38,7 @@ pub(crate) struct Environment {
     pub machines: Vec<Machine>,
     /// The replica of each partition that began to lead in the highest epoch.
     pub leaders: Vec<LatestLeader>,
+    pub log_versions: LogVersions,
     pub monitor: Monitor,
     /// The random streams that decide the races of the controller, and of each consumer and member.
     pub races: BTreeMap<NodeId, RandomStream>,
@@ -236,8 +237,12 @@ impl NodeEffects<'_> {
         let Environment {
             monitor,
             timestamps,
+            leaders,
+            log_versions,
             ..
         } = &mut *self.environment;
+        log_versions.on_event(event, leaders, self.config);
+
         let broker = match self.node {
             NodeId::Broker(broker) => broker,
             // A placeholder: `broker` matters only for the events that a broker emits.

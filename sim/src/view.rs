@@ -8,8 +8,8 @@ use std::ops::Range;
 use crate::engine::SimTime;
 use crate::hardware::machine::Machine;
 use crate::hardware::network::Network;
-use isrlab_protocol::controller::PartitionIndex;
-use isrlab_protocol::node::{Broker, Config, Host, Replica, clock_ms};
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
+use isrlab_protocol::node::{Broker, BrokerChangeKind, Config, Host, NodeEvent, Replica, clock_ms};
 use isrlab_protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, StintId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
@@ -55,6 +55,61 @@ impl LatestLeader {
         } else if slot == self.slot {
             // The latest leader has resigned.
             self.final_log = Some(replica.into());
+        }
+    }
+}
+
+/// A number for each partition, which changes with everything that its readers can see: the latest leader, whether
+/// that responds, and its committed records. It is empty in a cluster without mirrors and share groups.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct LogVersions(Vec<u32>);
+
+impl LogVersions {
+    pub(crate) fn new(partitions: usize) -> Self {
+        LogVersions(vec![0; partitions])
+    }
+
+    #[inline]
+    pub(crate) fn of(&self, partition: PartitionIndex) -> u32 {
+        self.0[partition.index()]
+    }
+
+    /// Advances the versions that an event affects. `leaders` has the latest leader of each partition.
+    #[inline(always)]
+    pub(crate) fn on_event(
+        &mut self,
+        event: &NodeEvent<'_>,
+        leaders: &[LatestLeader],
+        config: &Config,
+    ) {
+        use BrokerChangeKind::{Paused, Resumed, Started, Stopped};
+        if self.0.is_empty() {
+            return;
+        }
+
+        match *event {
+            NodeEvent::HighWatermark { replica, .. }
+            | NodeEvent::Truncated { replica, .. }
+            | NodeEvent::Deleted { replica, .. }
+            | NodeEvent::BecameLeader(replica)
+            | NodeEvent::Resigned(replica) => self.advance(replica.partition().index()),
+            NodeEvent::LogStartMoved(partition) => self.advance(partition.index()),
+            NodeEvent::Process(broker, Paused | Resumed | Started | Stopped)
+            | NodeEvent::PortsOpened(broker) => self.advance_led_by(broker, leaders, config),
+            _ => {}
+        }
+    }
+
+    fn advance(&mut self, partition: usize) {
+        self.0[partition] = self.0[partition].wrapping_add(1);
+    }
+
+    #[cold]
+    fn advance_led_by(&mut self, broker: BrokerIndex, leaders: &[LatestLeader], config: &Config) {
+        for (partition, leader) in leaders.iter().enumerate() {
+            if config.partitions[partition].hosts[leader.slot].broker == broker {
+                self.advance(partition);
+            }
         }
     }
 }

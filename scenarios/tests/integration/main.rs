@@ -26,6 +26,7 @@ mod operations;
 mod outcome;
 mod overrides;
 mod proposed_fixes;
+mod quiet_partitions;
 mod quorum;
 mod races;
 mod replays;

@@ -3,6 +3,7 @@
 //! Their rules are in [`isrlab_protocol`]. This module adds their load, timing and connections.
 //! A plain consumer needs nothing here, because it is a node of the protocol.
 
+mod activity;
 mod arrivals;
 mod context;
 mod mirror;
@@ -10,6 +11,7 @@ pub(crate) mod producer;
 mod share;
 mod timer_queue;
 
+pub(crate) use activity::Visit;
 pub(crate) use context::ClientContext;
 pub(crate) use mirror::{MirrorClients, MirrorTask};
 pub(crate) use share::ShareGroup;

@@ -3,16 +3,14 @@
 //! A step can own data, but an event of the scheduler must be `Copy`. So the step stays here. The owner of the
 //! queue schedules an event for each time in `unscheduled`, and calls [`TimerQueue::next`] when one is due.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
 use crate::engine::SimTime;
 
 /// Steps in order of time, and at equal times in order of insertion.
 #[derive(Clone, Debug)]
 pub(crate) struct TimerQueue<S> {
-    steps: BTreeMap<(SimTime, u64), S>,
-    /// The number of steps added so far. It orders steps that have the same time.
-    inserted: u64,
+    steps: VecDeque<(SimTime, S)>,
     /// The times of the steps that have no event in the scheduler yet.
     pub unscheduled: Vec<SimTime>,
 }
@@ -20,8 +18,7 @@ pub(crate) struct TimerQueue<S> {
 impl<S> Default for TimerQueue<S> {
     fn default() -> Self {
         TimerQueue {
-            steps: BTreeMap::new(),
-            inserted: 0,
+            steps: VecDeque::new(),
             unscheduled: Vec::new(),
         }
     }
@@ -29,13 +26,13 @@ impl<S> Default for TimerQueue<S> {
 
 impl<S> TimerQueue<S> {
     pub(crate) fn add(&mut self, at: SimTime, step: S) {
-        self.inserted += 1;
-        self.steps.insert((at, self.inserted), step);
+        let position = self.steps.partition_point(|&(other, _)| other <= at);
+        self.steps.insert(position, (at, step));
         self.unscheduled.push(at);
     }
 
     /// Removes and returns the earliest step.
     pub(crate) fn next(&mut self) -> Option<S> {
-        self.steps.pop_first().map(|(_, step)| step)
+        self.steps.pop_front().map(|(_, step)| step)
     }
 }

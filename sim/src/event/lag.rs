@@ -6,6 +6,7 @@
 
 use serde::Serialize;
 
+use crate::engine::SimTime;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::formula::{Formula, LagInputs};
 use isrlab_protocol::share::{ShareOffset, SharePartition, StateSummary};
@@ -53,9 +54,9 @@ pub struct LagSample<'a> {
 /// The times that a partition's reported lag rose by more than the new records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExcessRises {
-    /// The reports that had an earlier one to compare with. With 0, nothing was tested.
-    pub compared: u64,
-    /// The reports among those with such a rise, including those between two samples.
+    /// Whether any report had an earlier one to compare with.
+    pub is_tested: bool,
+    /// The reports with such a rise, including those between two samples.
     pub count: u64,
     /// The rises during which only new records raised the backlog.
     pub alone: u64,
@@ -67,7 +68,7 @@ impl ExcessRises {
     /// Adds the rises of another partition.
     pub(crate) fn plus(self, other: Self) -> Self {
         ExcessRises {
-            compared: self.compared + other.compared,
+            is_tested: self.is_tested || other.is_tested,
             count: self.count + other.count,
             alone: self.alone + other.alone,
             max: self.max.max(other.max),
@@ -105,36 +106,97 @@ impl Drained {
 }
 
 impl LagSample<'_> {
-    /// Returns the sum of the samples of all partitions of a reader; there must be at least one.
-    pub(crate) fn total(samples: &[Self]) -> Self {
-        let sum = samples[1..].iter().copied().fold(samples[0], Self::plus);
-        LagSample {
-            is_total: true,
-            ..sum
-        }
-    }
-
-    /// Adds the sample of another partition. The ages are the larger ones.
-    pub(crate) fn plus(self, other: Self) -> Self {
-        let reported = self.reported.into_iter().chain(other.reported);
-        LagSample {
-            partition: None,
-            reported: reported.reduce(i64::saturating_add),
-            backlog: self.backlog + other.backlog,
-            inputs: LagInputs::default(),
-            drained: self.drained.worse(other.drained),
-            processed: self.processed + other.processed,
-            end_age_ms: self.end_age_ms.max(other.end_age_ms),
-            progress_age_ms: self.progress_age_ms.max(other.progress_age_ms),
-            rises: self.rises.plus(other.rises),
-            parts: LagParts::Sum,
-            ..self
-        }
-    }
-
     /// Returns the reported lag minus the backlog, in records; `None` if the lag is unknown.
     pub fn error(&self) -> Option<i64> {
         Some(self.reported?.saturating_sub(self.backlog))
+    }
+}
+
+/// One formula's samples of one or more partitions, added up. The fields are those of [`LagSample`].
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LagSum {
+    pub reported: Option<i64>,
+    /// The number of partitions whose lag is unknown.
+    pub unknown: u64,
+    /// Whether one of those has a backlog.
+    pub is_partial: bool,
+    backlog: i64,
+    processed: u64,
+    /// When the oldest end offset was read.
+    pub end_read_at: Option<SimTime>,
+    /// When the oldest progress was read.
+    progress_read_at: Option<SimTime>,
+    pub rises: ExcessRises,
+    pub drained: Drained,
+}
+
+/// Combines two values, either of which can be missing.
+fn combine<T>(one: Option<T>, other: Option<T>, merge: impl Fn(T, T) -> T) -> Option<T> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(merge(one, other)),
+        (one, other) => one.or(other),
+    }
+}
+
+impl LagSum {
+    /// Returns the values of one partition. A sum outlasts its samples, so it has times in place of their ages.
+    pub(crate) fn of(
+        sample: &LagSample<'_>,
+        end_read_at: Option<SimTime>,
+        progress_read_at: Option<SimTime>,
+    ) -> Self {
+        let is_unknown = sample.reported.is_none();
+        LagSum {
+            reported: sample.reported,
+            unknown: is_unknown.into(),
+            is_partial: is_unknown && sample.backlog > 0,
+            backlog: sample.backlog,
+            processed: sample.processed,
+            end_read_at,
+            progress_read_at,
+            rises: sample.rises,
+            drained: sample.drained,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn plus(self, other: &Self) -> Self {
+        LagSum {
+            reported: combine(self.reported, other.reported, i64::saturating_add),
+            unknown: self.unknown + other.unknown,
+            is_partial: self.is_partial || other.is_partial,
+            backlog: self.backlog + other.backlog,
+            processed: self.processed + other.processed,
+            end_read_at: combine(self.end_read_at, other.end_read_at, SimTime::min),
+            progress_read_at: combine(self.progress_read_at, other.progress_read_at, SimTime::min),
+            rises: self.rises.plus(other.rises),
+            drained: self.drained.worse(other.drained),
+        }
+    }
+
+    /// Returns the total of a reader with several partitions, as a sample at the time `at`.
+    pub(crate) fn sample<'a>(
+        &self,
+        actor: &'a str,
+        formula: &'a Formula,
+        at: SimTime,
+    ) -> LagSample<'a> {
+        let age = |read_at: Option<SimTime>| read_at.map(|read_at| (at - read_at).into());
+        LagSample {
+            partition: None,
+            is_total: true,
+            actor,
+            formula,
+            reported: self.reported,
+            backlog: self.backlog,
+            inputs: LagInputs::default(),
+            processed: self.processed,
+            end_age_ms: age(self.end_read_at),
+            progress_age_ms: age(self.progress_read_at),
+            rises: self.rises,
+            drained: self.drained,
+            parts: LagParts::Sum,
+        }
     }
 }
 

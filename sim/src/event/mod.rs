@@ -25,6 +25,7 @@ pub use change::{
     LeaderChange, LocalRoleChange, QuorumState, Removal, Truncation, Unavailability, Unavailable,
 };
 pub use evaluation::{Evaluation, Evaluations};
+pub(crate) use lag::LagSum;
 pub use lag::{Drained, ExcessRises, LagParts, LagSample, TaskState};
 pub(crate) use log::Log;
 pub use log::Span;

@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use super::TaskState;
+use crate::engine::SimTime;
 use isrlab_protocol::Offset;
 use isrlab_protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
 use isrlab_protocol::share::{
@@ -40,6 +41,19 @@ pub(crate) struct MirrorSample<'a> {
     pub view: MirrorView<'a>,
     pub task: u32,
     pub state: TaskState,
+    /// Whether each later poll of its leader renews the end offset, although the partition gets no new sample.
+    pub is_renewed_by_polls: bool,
+    /// The same for each later check of the lags.
+    pub is_renewed_by_checks: bool,
+}
+
+/// When a mirror last renewed the end offsets of partitions that need no new sample for that.
+#[derive(Clone, Copy)]
+pub(crate) struct Renewals {
+    /// The earliest of the leaders' latest polls; `None` if polls renew no partition.
+    pub oldest_poll: Option<SimTime>,
+    /// The latest check of the lags.
+    pub check: SimTime,
 }
 
 /// A step of a mirror in one partition. Offsets are those of the source.

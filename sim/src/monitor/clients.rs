@@ -1,14 +1,16 @@
 //! Passes the steps of producers, mirrors and share groups to the parts of the monitor.
 
 use super::Monitor;
+use super::checks::lag::renew;
 use super::report::Reporter;
 use crate::engine::SimDuration;
+use crate::event::Stream;
 use crate::event::reader::{
-    Handback, MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent,
-    ShareView,
+    Handback, MirrorEvent, MirrorSample, MirrorView, ReaderPartition, Renewals,
+    SharePartitionEvent, ShareView,
 };
-use crate::event::{LagSample, Stream};
 use crate::spec::ClusterSpec;
+use crate::summary::LagCheck;
 use crate::view::View;
 use isrlab_protocol::formula::ReaderKind;
 use isrlab_protocol::share::{MemberId, OffsetRange, SharePartition, ShareState, StateBatch};
@@ -22,13 +24,23 @@ pub(crate) enum LagTimer {
 }
 
 /// The functions that read the state of mirrors and share groups.
-pub(crate) struct LagSources<S, M, C> {
+pub(crate) struct LagSources<S, M, R> {
     /// Returns the state of one partition of a share group.
     pub share: S,
     /// Returns the state of one partition of a mirror.
     pub mirror: M,
-    /// Returns the time that the reader of this kind and index needs for one poll and its records.
-    pub cycle: C,
+    /// Returns the state of the reader of this kind and index.
+    pub reader: R,
+}
+
+/// The state of a whole mirror or share group.
+pub(crate) struct ReaderState {
+    /// The time that it needs for one poll and its records.
+    pub cycle: SimDuration,
+    /// The indices of the partitions to sample, in ascending order. The others are as in their last sample.
+    pub selected: Vec<usize>,
+    /// `None` for a share group.
+    pub renewals: Option<Renewals>,
 }
 
 impl Monitor {
@@ -156,65 +168,75 @@ impl Monitor {
         sources: LagSources<
             impl Fn(ReaderPartition) -> ShareView<'a>,
             impl Fn(ReaderPartition) -> MirrorSample<'a>,
-            impl Fn(ReaderKind, usize) -> SimDuration,
+            impl Fn(ReaderKind, usize) -> ReaderState,
         >,
         timer: LagTimer,
         out: &mut Reporter<'_>,
     ) {
-        let share_formulas = spec.lag.formulas(ReaderKind::ShareGroup);
-        let mirror_formulas = spec.lag.formulas(ReaderKind::Mirror);
-        let mut samples = Vec::new();
+        let now = out.now;
+        let groups = spec
+            .lag
+            .share_groups
+            .iter()
+            .map(|group| (ReaderKind::ShareGroup, &group.name));
+        let mirrors = spec
+            .lag
+            .mirrors
+            .iter()
+            .map(|mirror| (ReaderKind::Mirror, &mirror.name));
 
-        for (reader, group) in spec.lag.share_groups.iter().enumerate() {
-            let cycle = (sources.cycle)(ReaderKind::ShareGroup, reader);
-            let group = (reader, group.name.as_str());
-            for formula in share_formulas.iter().enumerate() {
+        for (reader, (kind, actor)) in groups.enumerate().chain(mirrors.enumerate()) {
+            let state = (sources.reader)(kind, reader);
+            let formulas = spec.lag.formulas(kind);
+            let mut samples = Vec::with_capacity(state.selected.len());
+
+            for numbered @ (number, formula) in formulas.iter().enumerate() {
                 let lags = &self.checks.lags;
-                let state = |id| (sources.share)(id);
-                samples.extend(lags.sample_share_group(view, group, formula, state, out.now));
-                self.report_lags(&samples, cycle, timer, out);
+                let sums = self.stats.lags.sums(kind, reader, number);
                 samples.clear();
-            }
-        }
+                for &index in &state.selected {
+                    let id = ReaderPartition { reader, index };
+                    let (sample, values) = match kind {
+                        ReaderKind::ShareGroup => lags.sample_share_group(
+                            view,
+                            (id, actor),
+                            numbered,
+                            (sources.share)(id),
+                            now,
+                        ),
+                        ReaderKind::Mirror => lags.sample_mirror(
+                            &self.tracker,
+                            view,
+                            (id, actor),
+                            numbered,
+                            (sources.mirror)(id),
+                            now,
+                        ),
+                    };
+                    sums.set(index, values);
+                    samples.push((index, sample));
+                }
 
-        for (reader, mirror) in spec.lag.mirrors.iter().enumerate() {
-            let cycle = (sources.cycle)(ReaderKind::Mirror, reader);
-            let mirror = (reader, mirror.name.as_str());
-            for formula in mirror_formulas.iter().enumerate() {
-                let lags = &self.checks.lags;
-                let state = &sources.mirror;
-                samples.extend(lags.sample_mirror(
-                    &self.tracker,
-                    view,
-                    mirror,
+                let mut total = sums.total();
+                if let Some(renewals) = state.renewals {
+                    renew(&mut total, formula, renewals);
+                }
+                let check = LagCheck {
+                    kind,
+                    actor,
                     formula,
-                    state,
-                    out.now,
-                ));
-                self.report_lags(&samples, cycle, timer, out);
-                samples.clear();
+                    cycle: state.cycle,
+                    partitions: sums.partitions(),
+                    samples: &samples,
+                    total,
+                };
+                if timer != LagTimer::Sample {
+                    self.stats.add_lags(&check, now);
+                }
+                if timer != LagTimer::Check {
+                    self.tracker.emit_lags(now, &check, out.observer);
+                }
             }
-        }
-
-        if timer != LagTimer::Sample {
-            self.stats
-                .summarise_lags(spec, &self.tracker, view, out.now);
-        }
-    }
-
-    /// Reports one formula's sample of each partition of a reader.
-    fn report_lags(
-        &mut self,
-        samples: &[LagSample<'_>],
-        cycle: SimDuration,
-        timer: LagTimer,
-        out: &mut Reporter<'_>,
-    ) {
-        if timer != LagTimer::Sample {
-            self.stats.add_lags(samples, cycle, out.now);
-        }
-        if timer != LagTimer::Check {
-            self.tracker.emit_lags(out.now, samples, out.observer);
         }
     }
 }

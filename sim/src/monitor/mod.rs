@@ -33,7 +33,7 @@ mod stats;
 mod tracker;
 
 use checks::Checks;
-pub(crate) use clients::{LagSources, LagTimer};
+pub(crate) use clients::{LagSources, LagTimer, ReaderState};
 pub(crate) use report::Reporter;
 pub(crate) use stats::{Action, ActionTarget, Awaited, ClusterState, Stats};
 pub(crate) use tracker::Readers;

@@ -228,6 +228,7 @@ impl Monitor {
             NodeEvent::IsrChecked(_)
             | NodeEvent::RetentionSkewed { .. }
             | NodeEvent::LagTimedOut(..)
+            | NodeEvent::LogStartMoved(_)
             | NodeEvent::FetchServed => return,
         }
         self.tracker.translate(event, broker, out);

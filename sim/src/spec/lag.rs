@@ -38,6 +38,11 @@ pub struct LagSpec {
 }
 
 impl LagSpec {
+    /// Whether the cluster has neither a mirror nor a share group.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.mirrors.is_empty() && self.share_groups.is_empty()
+    }
+
     /// Returns the formulas that compute the lag of each reader of this kind.
     pub fn formulas(&self, kind: ReaderKind) -> Vec<Formula> {
         Formula::all(kind, &self.own_formulas)

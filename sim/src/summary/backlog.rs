@@ -134,20 +134,30 @@ impl Backlog {
         self.add(at, records, finished, position..committed);
     }
 
-    /// Adds the sum of the latest samples of all partitions. The reader is behind if any partition is.
-    pub(super) fn record_sum<'a>(&mut self, at: SimTime, parts: impl Iterator<Item = &'a Self>) {
+    /// Adds the sum of all partitions. The reader is behind if any partition is.
+    ///
+    /// A part without a sample at this time is unchanged. If it is empty, it skips the sample; see [`Self::catch_up`].
+    pub(super) fn record_sum<'a>(
+        &mut self,
+        at: SimTime,
+        cycle: SimDuration,
+        parts: impl Iterator<Item = &'a mut Self>,
+    ) {
         let mut records = 0;
         let mut finished = 0;
         let mut is_behind = false;
         self.task = TaskState::Running;
         self.processed = 0;
+        self.cycle = cycle;
 
         for part in parts {
-            records += part.records;
+            if part.records != 0 {
+                part.repeat(at, cycle);
+                records += part.records;
+                is_behind |= part.growth.is_behind();
+            }
             finished += part.finished;
-            is_behind |= part.growth.is_behind();
             self.processed += part.processed;
-            self.cycle = part.cycle;
             // The first task that is not running gives the state of the whole mirror.
             if self.task == TaskState::Running {
                 self.task = part.task;
@@ -156,15 +166,30 @@ impl Backlog {
         self.update(at, records, finished, is_behind);
     }
 
+    /// Adds the latest sample of the `sum` to one of its parts, if the part has skipped that.
+    pub(super) fn catch_up(&mut self, sum: &Self) {
+        self.repeat(sum.at, sum.cycle);
+    }
+
+    /// Adds the latest sample again at the time `at`, unless it has that time.
+    fn repeat(&mut self, at: SimTime, cycle: SimDuration) {
+        if self.at < at {
+            self.cycle = cycle;
+            self.update(at, self.records, self.finished, self.has_overdue(at));
+        }
+    }
+
     /// Adds a sample. `positions` reaches from the oldest unprocessed record to the end of the newest.
     fn add(&mut self, at: SimTime, records: i64, finished: u64, positions: Range<Offset>) {
         self.move_oldest_position(positions.start);
         self.move_end(at, positions.end);
         self.drop_finished_arrivals(records);
+        self.update(at, records, finished, self.has_overdue(at));
+    }
 
+    fn has_overdue(&self, at: SimTime) -> bool {
         let oldest = self.arrivals.front();
-        let is_behind = oldest.is_some_and(|arrival| self.is_overdue(at - arrival.at));
-        self.update(at, records, finished, is_behind);
+        oldest.is_some_and(|arrival| self.is_overdue(at - arrival.at))
     }
 
     /// Follows the reader to `position`. If an offset reset has moved it back, all records begin to wait anew.

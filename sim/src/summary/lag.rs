@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::Backlog;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Drained, ExcessRises, LagParts, LagSample, PartitionIndex};
+use crate::event::{Drained, ExcessRises, LagParts, LagSample, LagSum, PartitionIndex};
 use isrlab_protocol::formula::{Formula, LagInputs, ReaderKind};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::share::ShareOffset;
@@ -122,38 +122,47 @@ pub struct LockUsage {
     pub largest_fetch: u64,
 }
 
+/// The result of one formula in one check of a reader's lags.
+pub(crate) struct LagCheck<'a> {
+    pub kind: ReaderKind,
+    /// The name of the reader.
+    pub actor: &'a str,
+    pub formula: &'a Formula,
+    /// The time that the reader needs for one poll and its records.
+    pub cycle: SimDuration,
+    /// The number of the reader's partitions.
+    pub partitions: usize,
+    /// The samples of the partitions that may have changed, each with its index among the reader's partitions.
+    pub samples: &'a [(usize, LagSample<'a>)],
+    /// The sum over all partitions.
+    pub total: LagSum,
+}
+
 impl LagSummary {
-    /// Adds one formula's samples of all partitions of a reader. `cycle` is the time that
-    /// the reader needs for one poll and its records.
-    pub(crate) fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
-        let total = LagSample::total(samples);
-        let reader = match self.readers.get_mut(total.actor) {
+    /// Adds a check at the time `at`.
+    pub(crate) fn record(&mut self, at: SimTime, check: &LagCheck<'_>) {
+        let reader = match self.readers.get_mut(check.actor) {
             Some(reader) => reader,
-            None => {
-                let kind = match samples[0].parts {
-                    LagParts::Mirror { .. } => ReaderKind::Mirror,
-                    _ => ReaderKind::ShareGroup,
-                };
-                self.readers
-                    .entry(total.actor.into())
-                    .or_insert(ReaderSummary::new(kind))
-            }
+            None => self
+                .readers
+                .entry(check.actor.into())
+                .or_insert(ReaderSummary::new(check.kind)),
         };
 
         let formulas = &mut reader.formulas;
         let known = formulas
             .iter()
-            .position(|(formula, _)| *formula == *total.formula);
+            .position(|(formula, _)| *formula == *check.formula);
         let index = known.unwrap_or(formulas.len());
         if known.is_none() {
-            formulas.push((total.formula.clone(), LagCounts::default()));
+            formulas.push((check.formula.clone(), LagCounts::default()));
         }
         let (_, counts) = &mut formulas[index];
-        counts.record(at, samples, &total);
+        counts.record(at, &check.total);
 
         // Every formula has samples at this time, but the backlog must be added only once.
-        if total.formula.is_recommended() {
-            reader.record(at, samples, cycle);
+        if check.formula.is_recommended() {
+            reader.record(at, check);
         }
     }
 
@@ -236,13 +245,16 @@ impl ReaderSummary {
         found.map(|&(_, counts)| counts).unwrap_or_default()
     }
 
-    /// Adds the recommended formula's samples, one for each partition.
-    fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], cycle: SimDuration) {
-        self.partitions.resize_with(samples.len(), Default::default);
-        for (partition, sample) in self.partitions.iter_mut().zip(samples) {
+    /// Adds a check by the recommended formula.
+    fn record(&mut self, at: SimTime, check: &LagCheck<'_>) {
+        self.partitions
+            .resize_with(check.partitions, Default::default);
+        for (index, sample) in check.samples {
+            let partition = &mut self.partitions[*index];
             partition.index = sample.partition.unwrap_or_default();
             partition.reported = sample.reported;
-            partition.backlog.record(at, sample, cycle);
+            partition.backlog.catch_up(&self.backlog);
+            partition.backlog.record(at, sample, check.cycle);
 
             match sample.parts {
                 LagParts::Mirror { task, .. } => partition.task = task,
@@ -260,10 +272,18 @@ impl ReaderSummary {
             }
         }
 
-        self.backlog.record_sum(
-            at,
-            self.partitions.iter().map(|partition| &partition.backlog),
-        );
+        let parts = self
+            .partitions
+            .iter_mut()
+            .map(|partition| &mut partition.backlog);
+        self.backlog.record_sum(at, check.cycle, parts);
+    }
+
+    /// Gives each partition the checks that it has skipped.
+    pub(crate) fn catch_up(&mut self) {
+        for partition in &mut self.partitions {
+            partition.backlog.catch_up(&self.backlog);
+        }
     }
 
     /// Returns the records that a share group has passed and never processed.
@@ -305,25 +325,20 @@ impl ShareCounts {
 impl LagCounts {
     /// Returns the rises beyond the new records; `None` unless a partition had two reports.
     pub(crate) fn tested_rises(self) -> Option<ExcessRises> {
-        (self.rises.compared > 0).then_some(self.rises)
+        self.rises.is_tested.then_some(self.rises)
     }
 
-    fn record(&mut self, at: SimTime, samples: &[LagSample<'_>], total: &LagSample<'_>) {
+    fn record(&mut self, at: SimTime, total: &LagSum) {
         if self.is_partial {
             self.unknown_time += at - self.checked_at;
         }
         self.checked_at = at;
 
-        self.unknown += samples
-            .iter()
-            .filter(|sample| sample.reported.is_none())
-            .count() as u64;
+        self.unknown += total.unknown;
         self.drained = total.drained;
         self.last = total.reported;
         self.rises = total.rises;
-        self.is_partial = samples
-            .iter()
-            .any(|sample| sample.reported.is_none() && sample.backlog > 0);
+        self.is_partial = total.is_partial;
     }
 
     /// Adds the counts of another reader or formula. Unknown lags are left out.

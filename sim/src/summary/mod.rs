@@ -24,6 +24,7 @@ pub use cut_short::{CutShort, LaggingReplica};
 pub use exposure::{Exposure, FaultExposure};
 pub(crate) use growth::Growth;
 pub use invariant::{InvariantResult, InvariantViolation};
+pub(crate) use lag::LagCheck;
 pub use lag::{
     FormulaViolation, LagCounts, LagSummary, LockUsage, PartitionLag, ReaderSummary, ShareCounts,
 };

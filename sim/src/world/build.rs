@@ -27,6 +27,7 @@ use crate::spec::{
     REPLICAS_MAX, SpecError, TimerPhases,
 };
 use crate::timestamps::Timestamps;
+use crate::view::LogVersions;
 use isrlab_protocol::client::{Leader, OffsetReset, VersionedLeaders};
 use isrlab_protocol::controller::kraft::BrokerEpoch;
 use isrlab_protocol::controller::{BrokerIndex, Controller, PartitionIndex};
@@ -550,6 +551,11 @@ fn create_environment(
         network,
         machines: machines.collect(),
         leaders: vec![Default::default(); config.partitions.len()],
+        log_versions: if spec.lag.is_empty() {
+            LogVersions::default()
+        } else {
+            LogVersions::new(config.partitions.len())
+        },
         monitor: Monitor::new(spec, config, brokers),
         races: [(NodeId::Controller, streams.stream("controller", "races"))].into(),
         timestamps: Timestamps::new(spec),

@@ -5,12 +5,12 @@
 //! If both have the same interval, the check also takes the sample.
 
 use super::{Cluster, view};
-use crate::clients::{MirrorTask, ShareGroup};
+use crate::clients::{MirrorTask, ShareGroup, Visit};
 use crate::engine::SimDuration;
 use crate::event::Observer;
 use crate::event::reader::ReaderPartition;
 use crate::hardware::scheduled::Scheduled;
-use crate::monitor::{LagSources, LagTimer, Readers, Reporter};
+use crate::monitor::{LagSources, LagTimer, ReaderState, Readers, Reporter};
 use isrlab_protocol::formula::ReaderKind;
 
 /// A reader's poll cycle is capped, so that the load lasts at least this many cycles. Otherwise a reader that
@@ -41,7 +41,7 @@ impl Cluster {
     /// Schedules the first check and the first sample of the reported lags.
     pub(super) fn start_lag_timers(&mut self) {
         let lag = &self.spec.lag;
-        if lag.mirrors.is_empty() && lag.share_groups.is_empty() {
+        if lag.is_empty() {
             return;
         }
 
@@ -69,13 +69,6 @@ impl Cluster {
     pub(super) fn check_lags(&mut self, observer: &mut dyn Observer) {
         self.repeat(Scheduled::CheckLags, self.spec.lag.check_interval);
 
-        for task in 0..self.mirrors.len() {
-            self.mirror(task, observer, MirrorTask::refresh);
-        }
-        self.share(observer, |groups, cx| {
-            groups.iter_mut().for_each(|group| group.refresh(cx))
-        });
-
         let now = self.now();
         let lag = &self.spec.lag;
         let is_sample = lag.sample_interval == lag.check_interval && now <= self.spec.end_of_load();
@@ -84,8 +77,36 @@ impl Cluster {
         } else {
             LagTimer::Check
         };
+
+        self.select_partitions(timer, observer);
+        for task in 0..self.mirrors.len() {
+            self.mirror(task, observer, MirrorTask::refresh);
+        }
+        self.share(observer, |groups, cx| {
+            groups.iter_mut().for_each(|group| group.refresh(cx))
+        });
         self.read_lags(timer, observer);
+
+        self.mirrors.iter_mut().for_each(MirrorTask::end_check);
+        self.share_groups.iter_mut().for_each(ShareGroup::end_check);
         self.keep_batch_sizes();
+    }
+
+    /// Lets each mirror and share group find the partitions that the `timer` must visit.
+    fn select_partitions(&mut self, timer: LagTimer, observer: &mut dyn Observer) {
+        let tracker = self.environment.monitor.tracker();
+        let visit = if timer != LagTimer::Check && tracker.are_partition_lags_due(self.now()) {
+            Visit::All
+        } else {
+            Visit::Active
+        };
+
+        for task in 0..self.mirrors.len() {
+            self.mirror(task, observer, |task, clients| task.select(visit, clients));
+        }
+        for group in &mut self.share_groups {
+            group.select(visit, &self.environment.log_versions);
+        }
     }
 
     /// Keeps the batch sizes that a mirror or share group may still read.
@@ -100,6 +121,7 @@ impl Cluster {
         let now = self.now();
         if now <= self.spec.end_of_load() {
             self.repeat(Scheduled::SampleLags, self.spec.lag.sample_interval);
+            self.select_partitions(LagTimer::Sample, observer);
             self.read_lags(LagTimer::Sample, observer);
         }
     }
@@ -116,12 +138,17 @@ impl Cluster {
         let sources = LagSources {
             share: |id: ReaderPartition| self.share_groups[id.reader].view(id.index),
             mirror: |id: ReaderPartition| MirrorTask::sample(tasks_of(id.reader), id.index),
-            cycle: |kind, reader: usize| {
-                let cycle = match kind {
-                    ReaderKind::ShareGroup => self.share_groups[reader].cycle(now),
-                    ReaderKind::Mirror => tasks_of(reader)[0].cycle,
-                };
-                cycle.min(cycle_max)
+            reader: |kind, reader: usize| match kind {
+                ReaderKind::ShareGroup => ReaderState {
+                    cycle: self.share_groups[reader].cycle(now).min(cycle_max),
+                    selected: self.share_groups[reader].selected().to_vec(),
+                    renewals: None,
+                },
+                ReaderKind::Mirror => ReaderState {
+                    cycle: tasks_of(reader)[0].cycle.min(cycle_max),
+                    selected: MirrorTask::selected(tasks_of(reader)),
+                    renewals: Some(MirrorTask::renewals(tasks_of(reader))),
+                },
             },
         };
 

@@ -552,10 +552,12 @@ fn errors(counts: &LagCounts) -> String {
 }
 
 /// Says whether the reported lag rose by more than the new records.
-/// Of the `compared` pairs of reports, it rose in `count`, and in `alone` of those the backlog did not.
+/// It rose in `count` pairs of reports, and in `alone` of those the backlog did not.
 fn monotone(rises: ExcessRises) -> &'static str {
     match rises {
-        ExcessRises { compared: 0, .. } => "not tested",
+        ExcessRises {
+            is_tested: false, ..
+        } => "not tested",
         ExcessRises { count: 0, .. } => "never rose (monotone)",
         ExcessRises { alone: 0, .. } => "rose, as did the backlog",
         _ => "rose, unlike the backlog",

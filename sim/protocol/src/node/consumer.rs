@@ -90,6 +90,8 @@ struct Connection {
     poll: Deadline,
     /// The pending `ConsumerTimer::Timeout` timer.
     timeout: Deadline,
+    /// The number of the consumer's partitions that the broker leads, according to the metadata.
+    led: usize,
     /// The number of partitions in the fetch session.
     session_size: usize,
     /// Indices into `Consumer::positions` that the next fetch has to add, update or remove.
@@ -106,6 +108,8 @@ struct Position {
     partition: PartitionIndex,
     /// The value of `Consumer::response_count` at the last response that included the partition.
     last_response_number: u64,
+    /// Whether the partition is in `Consumer::disturbed`.
+    is_disturbed: bool,
     /// The next offset to read. If the consumer starts after time 0, it is [`UNKNOWN_OFFSET`] until a reset.
     offset: Offset,
     /// Identifies the leader epoch of the record before `offset`; [`StintId::EMPTY`] if that is unknown.
@@ -213,6 +217,8 @@ pub struct Consumer {
     positions: Vec<Position>,
     /// The number of fetch responses so far.
     response_count: u64,
+    /// The result of the next [`Consumer::take_disturbed`].
+    disturbed: Vec<usize>,
     /// The link to broker 0. The link to broker `n` has this id plus `n`.
     first_link: ConnectionId,
     connections: Vec<Connection>,
@@ -253,6 +259,7 @@ impl Consumer {
             Position {
                 partition,
                 last_response_number: 0,
+                is_disturbed: false,
                 offset,
                 stint: cx.arena.records.history.at(stint, offset),
                 leader: cx.arena.metadata.leader(metadata_version, partition.0),
@@ -274,6 +281,7 @@ impl Consumer {
             start: SimTime::ZERO,
             is_paused: pace == Pace::Polled,
             response_count: 0,
+            disturbed: Vec::new(),
             positions: logs.iter().map(position).collect(),
             first_link,
             connections: vec![Connection::default(); cx.config.brokers],
@@ -285,6 +293,7 @@ impl Consumer {
             refresh: Deadline::NONE,
         };
 
+        consumer.count_led();
         for (index, &InitialLog { partition, .. }) in logs.iter().enumerate() {
             consumer.mark_changed(index);
             consumer.start_connected(partition, cx);
@@ -461,17 +470,42 @@ impl Consumer {
         self.mark_changed(index);
     }
 
-    /// Returns the indices of the partitions in `broker`'s fetch session that the latest response omitted, which means
-    /// that they have no new records. The latest response must have come from `broker`.
-    pub fn omitted_by(&self, broker: BrokerIndex) -> impl Iterator<Item = usize> {
-        self.positions
-            .iter()
-            .enumerate()
-            .filter_map(move |(index, position)| {
-                let is_omitted = position.session == Some(broker)
-                    && position.last_response_number != self.response_count;
-                is_omitted.then_some(index)
-            })
+    /// Whether the partition with this index in the assignment is in `broker`'s fetch session, and the latest response
+    /// omitted it. It then has no new records. The latest response must have come from `broker`.
+    pub fn was_omitted(&self, index: usize, broker: BrokerIndex) -> bool {
+        let position = &self.positions[index];
+        position.session == Some(broker) && position.last_response_number != self.response_count
+    }
+
+    /// Returns the indices of the partitions that a response has included since the last call, or that have left their
+    /// fetch session. Any other partition in a session was omitted by each response of its broker.
+    pub fn take_disturbed(&mut self) -> Vec<usize> {
+        for &index in &self.disturbed {
+            self.positions[index].is_disturbed = false;
+        }
+        std::mem::take(&mut self.disturbed)
+    }
+
+    fn disturb(&mut self, index: usize) {
+        let was_disturbed = std::mem::replace(&mut self.positions[index].is_disturbed, true);
+        if !was_disturbed {
+            self.disturbed.push(index);
+        }
+    }
+
+    /// Updates [`Connection::led`] of each broker.
+    fn count_led(&mut self) {
+        for connection in &mut self.connections {
+            connection.led = 0;
+        }
+        for leader in self.positions.iter().filter_map(|position| position.leader) {
+            self.connections[leader.broker as usize].led += 1;
+        }
+    }
+
+    /// Returns the version of the cluster metadata that the consumer has.
+    pub fn metadata_version(&self) -> u32 {
+        self.metadata_version
     }
 
     /// Returns the index in `positions` of one of the consumer's partitions.
@@ -583,6 +617,7 @@ impl Consumer {
         if let Some(broker) = position.session.take() {
             self.connections[broker].session_size -= 1;
             self.connections[broker].forgotten.push(position.partition);
+            self.disturb(index);
         }
     }
 
@@ -690,6 +725,7 @@ impl Consumer {
                 continue;
             }
             self.positions[index].last_response_number = self.response_count;
+            self.disturb(index);
             records += result.records();
             let has_succeeded = self.read(index, result, cx);
             if !has_succeeded {
@@ -829,11 +865,7 @@ impl Consumer {
 
     /// Fetches from a broker if it leads one of the consumer's partitions.
     fn fetch_if_leader(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
-        if self
-            .positions
-            .iter()
-            .any(|position| position.is_led_by(broker))
-        {
+        if self.connections[broker].led > 0 {
             self.fetch_or_connect(broker, cx);
         }
     }
@@ -934,6 +966,7 @@ impl Consumer {
                     self.mark_changed(index);
                 }
             }
+            self.count_led();
             for broker in self.brokers() {
                 self.fetch_if_leader(broker, cx);
             }

@@ -164,6 +164,8 @@ pub enum NodeEvent<'a> {
     },
     /// A leader deletes these records because of its retention settings.
     Expired(PartitionIndex, Span),
+    /// Retention or DeleteRecords has moved the log start offset of a replica.
+    LogStartMoved(PartitionIndex),
     /// Compares a leader's retention check with one under correct clocks and units.
     RetentionSkewed {
         /// The checked partition.

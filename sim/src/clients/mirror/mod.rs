@@ -17,16 +17,18 @@
 
 mod clients;
 mod partition;
+mod readings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use self::clients::MirrorClients;
 use self::partition::MirrorPartition;
+use self::readings::Readings;
 use super::RETRY_BACKOFF;
 use super::timer_queue::TimerQueue;
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
-use crate::event::reader::{MirrorSample, ReaderPartition};
+use crate::event::reader::ReaderPartition;
 use crate::event::{Event, TaskState};
 use crate::hardware::network::Network;
 use crate::hardware::scheduled::{NodeId, Scheduled};
@@ -107,6 +109,7 @@ pub(crate) struct MirrorTask {
     pub number: u32,
     /// The progress on each source, in the order of the consumer's partitions.
     partitions: Vec<MirrorPartition>,
+    readings: Readings,
     /// The index in `partitions` of each target partition.
     index_by_target: BTreeMap<u32, usize>,
     /// When it next repeats a request for end offsets. All failed requests share one retry.
@@ -184,6 +187,10 @@ impl MirrorTask {
             let mut task = MirrorTask {
                 spec: spec.clone(),
                 number,
+                readings: Readings::new(
+                    partitions.iter().map(|partition| partition.source),
+                    cluster.brokers.len(),
+                ),
                 partitions,
                 index_by_target,
                 end_offsets_retry_at: SimTime::ZERO,
@@ -298,11 +305,13 @@ impl MirrorTask {
                 if self.state() != TaskState::Running => {}
             MirrorStep::EndOffsetsRead => self.read_end_offsets(clients),
             MirrorStep::EndOffsetsReturned(ends) => {
-                for (partition, end) in self.partitions.iter_mut().zip(ends) {
-                    partition.on_sampled(end, MirrorFormula::EndOffsets, clients);
+                for (index, end) in ends.into_iter().enumerate() {
+                    self.readings.activity.activate(index);
+                    self.partitions[index].on_sampled(end, MirrorFormula::EndOffsets, clients);
                 }
             }
             MirrorStep::Recreate => {
+                self.wake_all();
                 for partition in &mut self.partitions {
                     partition.recreate(clients);
                 }
@@ -331,32 +340,6 @@ impl MirrorTask {
         }
     }
 
-    /// Passes the latest polls to the formulas, for [`Self::sample`]. This does not change the run.
-    pub(crate) fn take_empty_polls(&mut self, clients: &mut MirrorClients<'_>) {
-        for partition in &mut self.partitions {
-            partition.take_empty_poll(clients);
-        }
-    }
-
-    /// Computes each partition's lag by the formula `flushed`, and frees the timestamps of copied records.
-    pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
-        for partition in &mut self.partitions {
-            partition.refresh(clients);
-        }
-    }
-
-    /// Returns the state of a mirror's partition with this index. `tasks` are all tasks of the mirror.
-    pub(crate) fn sample(tasks: &[Self], index: usize) -> MirrorSample<'_> {
-        // The tasks got the partitions in turn. With 2 tasks, partition 5 is the third one of task 1.
-        let task = &tasks[index % tasks.len()];
-        let partition = &task.partitions[index / tasks.len()];
-        MirrorSample {
-            view: partition.view(),
-            task: task.number,
-            state: task.state(),
-        }
-    }
-
     fn poll(&mut self, clients: &mut MirrorClients<'_>) {
         // A response to the previous poll can have filled the buffer.
         if clients.producer.client.is_blocked() {
@@ -379,18 +362,7 @@ impl MirrorTask {
             return;
         }
         let read_at = clients.cx.now - self.spec.source_latency;
-
-        // The response omits the partitions without new records, but their lags can still change.
-        let mut newly_idle = smallvec::SmallVec::<[usize; 8]>::new();
-        for index in clients.consumer.omitted_by(leader) {
-            let may_change_lag = self.partitions[index].on_empty_poll(read_at);
-            if may_change_lag {
-                newly_idle.push(index);
-            }
-        }
-        for index in newly_idle {
-            self.partitions[index].take_empty_poll(clients);
-        }
+        self.on_empty_polls(leader, read_at, clients);
 
         let mut was_reset = false;
         for result in results {
@@ -423,6 +395,7 @@ impl MirrorTask {
                 return self.end_task(phase, clients);
             }
             if let Some(&index) = self.index_by_target.get(&callback.partition) {
+                self.wake(index);
                 self.partitions[index].acknowledge(callback.records, clients);
                 if self.flush_deadline.is_some() {
                     self.try_flush(clients);
@@ -469,6 +442,7 @@ impl MirrorTask {
     fn try_flush(&mut self, clients: &mut MirrorClients<'_>) -> bool {
         let is_ready = self.partitions.iter().all(MirrorPartition::can_flush);
         if is_ready {
+            self.wake_all();
             for partition in &mut self.partitions {
                 partition.flush(clients);
             }
@@ -518,6 +492,7 @@ impl MirrorTask {
         self.flush_deadline = None;
         clients.consumer.pause();
         clients.producer.abort(&mut clients.cx);
+        self.wake_all();
         for partition in &mut self.partitions {
             partition.stop(clients);
             partition.has_ended = !self.may_restart;
@@ -530,6 +505,7 @@ impl MirrorTask {
 
     /// Moves the consumer to the offsets at which the task starts.
     pub(crate) fn seek(&mut self, clients: &mut MirrorClients<'_>) {
+        self.wake_all();
         for partition in &mut self.partitions {
             partition.start(self.starts_at_end, clients);
         }

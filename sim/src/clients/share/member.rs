@@ -7,7 +7,7 @@
 //! then also commits and sleeps. A *cycle* is the time that this loop normally needs to return to a partition.
 //! The cycle does not change what the member does. It only helps to tell records in flight from a backlog.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use super::{ClientContext, WRITE_LATENCIES_PER_CYCLE};
@@ -47,6 +47,9 @@ struct Session {
     /// When each partition last delivered records. A delivery moves the partition to the end of the
     /// broker's list (`ShareSessionContext`).
     last_served: BTreeMap<PartitionIndex, Served>,
+    /// The member's partitions that the broker leads, sorted by `last_served`. Those without a delivery come first.
+    /// It is empty until a fetch needs it, and again after new metadata.
+    order: Vec<PartitionIndex>,
     /// The acknowledgements for the next request.
     unsent_acks: Vec<ShareRecords>,
     /// Whether a request in flight asks for records.
@@ -56,6 +59,32 @@ struct Session {
 }
 
 impl Session {
+    /// Records that the entry at `place` of the latest response has records of `partition`.
+    fn on_served(&mut self, partition: PartitionIndex, place: usize) {
+        let epoch = self.epoch;
+        self.last_served.insert(partition, Served { epoch, place });
+        if let Some(index) = self.order.iter().position(|&other| other == partition) {
+            self.order[index..].rotate_left(1);
+        }
+    }
+
+    /// Returns the partitions for the next fetch. `led` yields the member's partitions that the broker leads.
+    ///
+    /// The order rotates, so that each comes first in turn. In Kafka the broker does this (`PartitionRotateStrategy`).
+    fn next_partitions(
+        &mut self,
+        led: impl Iterator<Item = PartitionIndex>,
+    ) -> Vec<PartitionIndex> {
+        if self.order.is_empty() {
+            self.order.extend(led);
+            self.order.sort_by_cached_key(|&partition| {
+                (self.last_served.get(&partition).copied(), partition)
+            });
+        }
+        let (last, first) = self.order.split_at(self.epoch % self.order.len());
+        [first, last].concat()
+    }
+
     /// Whether the broker has responded to all acknowledgements.
     fn is_committed(&self) -> bool {
         self.unsent_acks.is_empty() && !self.is_acknowledging
@@ -110,6 +139,10 @@ pub(crate) struct Member {
     pub client: Consumer,
     /// The member's partitions. With `record_limit`, they are in the order in which they choose the next broker.
     assigned: Vec<PartitionIndex>,
+    /// The version of the metadata that `leader_count` and each [`Session::order`] are based on.
+    metadata_version: Option<u32>,
+    /// The number of brokers that lead the member's partitions; `None` if a partition has no leader.
+    leader_count: Option<usize>,
     sessions: BTreeMap<BrokerIndex, Session>,
     /// The fetched records that no poll has returned yet.
     buffer: VecDeque<Fetched>,
@@ -156,6 +189,8 @@ impl Member {
             spec: spec.clone(),
             client,
             assigned,
+            metadata_version: None,
+            leader_count: None,
             sessions: BTreeMap::new(),
             buffer: VecDeque::new(),
             polled: Vec::new(),
@@ -276,11 +311,7 @@ impl Member {
             session.is_fetching = false;
             session.is_acknowledging = false;
             for (place, &records) in response.acquired.iter().enumerate() {
-                let served = Served {
-                    epoch: session.epoch,
-                    place,
-                };
-                session.last_served.insert(records.partition, served);
+                session.on_served(records.partition, place);
                 self.buffer.push_back(Fetched {
                     broker,
                     generation: message.generation,
@@ -413,14 +444,28 @@ impl Member {
         self.client(cx, |client, cx| client.leader(partition, cx))
     }
 
-    /// Returns the brokers to fetch from, each with its partitions. With `record_limit` that is one
-    /// broker at a time: the leader of the partition whose turn it is.
-    fn next_fetches(
-        &mut self,
-        cx: &mut ClientContext<'_>,
-    ) -> BTreeMap<BrokerIndex, Vec<PartitionIndex>> {
+    /// Counts the leaders again and drops the orders of the sessions, if the client has new metadata.
+    fn follow_metadata(&mut self, cx: &ClientContext<'_>) {
+        let version = self.client.metadata_version();
+        if self.metadata_version.replace(version) == Some(version) {
+            return;
+        }
+
+        let leader_of = |partition: &PartitionIndex| {
+            Some(cx.arena.metadata.leader(version, partition.0)?.broker)
+        };
+        let leaders: Option<BTreeSet<_>> = self.assigned.iter().map(leader_of).collect();
+        self.leader_count = leaders.map(|leaders| leaders.len());
+        for session in self.sessions.values_mut() {
+            session.order.clear();
+        }
+    }
+
+    /// Returns the brokers to fetch from. With `record_limit` that is one broker at a time: the leader of the partition
+    /// whose turn it is.
+    fn next_fetches(&mut self, cx: &mut ClientContext<'_>) -> BTreeSet<BrokerIndex> {
         let uses_one_broker = self.spec.settings.acquire_mode == AcquireMode::RecordLimit;
-        let mut fetches = BTreeMap::<_, Vec<_>>::new();
+        let mut fetches = BTreeSet::new();
         if self.phase != Phase::Polling {
             return fetches;
         }
@@ -428,29 +473,33 @@ impl Member {
             return fetches;
         }
 
-        // With `record_limit`: the index of the first partition with an idle leader, and that leader.
+        // With `record_limit`: the index of the first partition with an idle leader.
         let mut turn = None;
+        let mut leaders = BTreeSet::new();
         for index in 0..self.assigned.len() {
+            // A further partition of the same leader changes nothing.
+            if Some(leaders.len()) == self.leader_count {
+                break;
+            }
             let partition = self.assigned[index];
             let Some(broker) = self.leader(partition, cx) else {
                 continue;
             };
+            leaders.insert(broker);
+
             match self.client(cx, |client, cx| client.connect(broker, cx)) {
                 // This partition keeps its turn until the connection is open.
                 ConnectionState::Connecting if uses_one_broker && turn.is_none() => break,
-                ConnectionState::Idle if uses_one_broker => {
-                    let (_, chosen) = *turn.get_or_insert((index, broker));
-                    if broker == chosen {
-                        fetches.entry(broker).or_default().push(partition);
-                    }
+                ConnectionState::Idle if turn.is_none() => {
+                    fetches.insert(broker);
+                    turn = uses_one_broker.then_some(index);
                 }
-                ConnectionState::Idle => fetches.entry(broker).or_default().push(partition),
                 _ => {}
             }
         }
 
         // The partition that had its turn goes to the back.
-        if let Some((index, _)) = turn {
+        if let Some(index) = turn {
             self.assigned[index..].rotate_left(1);
         }
         fetches
@@ -458,22 +507,30 @@ impl Member {
 
     /// Sends the fetches that are due. Acknowledgements travel with them, or else in a request of their own.
     fn send_requests(&mut self, cx: &mut ClientContext<'_>) {
-        let mut requests = self.next_fetches(cx);
+        self.follow_metadata(cx);
+        let fetches = self.next_fetches(cx);
+        let mut brokers = fetches.clone();
         for (&broker, session) in &self.sessions {
             if !session.unsent_acks.is_empty() && !session.has_request_in_flight() {
-                // A request without partitions only acknowledges.
-                requests.entry(broker).or_default();
+                brokers.insert(broker);
             }
         }
 
-        for (broker, mut partitions) in requests {
+        for broker in brokers {
             let session = self.sessions.entry(broker).or_default();
-            // Order the partitions by their last delivery, with those that had none first. Then rotate them, so that
-            // each comes first in turn. In Kafka the broker does this (`PartitionRotateStrategy`).
-            let first = session.epoch % partitions.len().max(1);
-            partitions
-                .sort_by_cached_key(|&partition| (session.last_served.get(&partition), partition));
-            partitions.rotate_left(first);
+            let is_led = |partition: &PartitionIndex| {
+                let leader = cx
+                    .arena
+                    .metadata
+                    .leader(self.client.metadata_version(), partition.0);
+                leader.is_some_and(|leader| leader.broker == u32::from(broker.0))
+            };
+            // A request without partitions only acknowledges.
+            let partitions = if fetches.contains(&broker) {
+                session.next_partitions(self.assigned.iter().copied().filter(is_led))
+            } else {
+                Vec::new()
+            };
 
             let acknowledged = std::mem::take(&mut session.unsent_acks);
             session.generation = self.client.generation(broker);

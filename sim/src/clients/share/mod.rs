@@ -22,17 +22,20 @@ mod partition;
 mod requests;
 mod writes;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use self::member::Member;
 use self::partition::Partition;
-use self::requests::Waiting;
+use self::requests::{EmptyRead, Waiting};
 use super::ClientContext;
+use super::activity::{Activity, Visit};
 use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
 use crate::event::reader::{ReaderPartition, ShareView};
 use crate::hardware::scheduled::{NodeId, ShareEvent};
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
 use crate::summary::LagSummary;
+use crate::view::LogVersions;
 use isrlab_protocol::Offset;
 use isrlab_protocol::controller::PartitionIndex;
 
@@ -47,6 +50,11 @@ pub(crate) struct ShareGroup {
     spec: Arc<ShareGroupSpec>,
     members: Vec<Member>,
     partitions: Vec<Partition>,
+    /// The index of `partitions[0]` among the partitions of all topics.
+    first_partition: usize,
+    activity: Activity,
+    /// For each partition, the latest step of the group there, if that was a read without records.
+    empty_reads: Vec<Option<EmptyRead>>,
     /// The requests without a response at each broker, in the order of their arrival.
     waiting: Vec<Vec<Waiting>>,
 }
@@ -104,6 +112,9 @@ impl ShareGroup {
             index,
             members,
             partitions,
+            first_partition: indices[0].index(),
+            empty_reads: vec![None; indices.len()],
+            activity: Activity::new(indices.into_iter()),
             waiting: vec![Vec::new(); cx.config.brokers],
             spec,
         }
@@ -114,10 +125,20 @@ impl ShareGroup {
         &mut self.members[usize::from(id) - 1]
     }
 
-    /// Returns the group's state for a partition of its topic. `index` counts the partitions of all topics.
+    /// Returns the group's state for a partition of its topic, for a step there. `index` counts the partitions of all
+    /// topics.
     fn partition(&mut self, index: PartitionIndex) -> &mut Partition {
-        let first = self.partitions[0].index;
-        &mut self.partitions[index.index() - first.index()]
+        let number = index.index() - self.first_partition;
+        self.activity.activate(number);
+        self.empty_reads[number] = None;
+        &mut self.partitions[number]
+    }
+
+    /// Returns the partitions of its topic, without borrowing the group.
+    fn indices(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
+        (self.first_partition as u32..)
+            .map(PartitionIndex)
+            .take(self.partitions.len())
     }
 
     pub(crate) fn on_event(&mut self, event: ShareEvent, cx: &mut ClientContext<'_>) {
@@ -166,11 +187,27 @@ impl ShareGroup {
         }
     }
 
-    /// Lets each partition notice a new leader, also if no member fetches.
+    /// Begins a check or a sample of the lags: finds the partitions that it must visit.
+    pub(crate) fn select(&mut self, visit: Visit, versions: &LogVersions) {
+        self.activity.update(visit, versions, |_| {});
+    }
+
+    /// Returns the indices of the selected partitions among those of the group, in ascending order.
+    pub(crate) fn selected(&self) -> &[usize] {
+        self.activity.active()
+    }
+
+    /// Lets each selected partition notice a new leader, also if no member fetches.
     pub(crate) fn refresh(&mut self, cx: &mut ClientContext<'_>) {
-        for partition in &mut self.partitions {
-            partition.refresh_leader(cx);
+        for &index in self.activity.active() {
+            self.partitions[index].refresh_leader(cx);
         }
+    }
+
+    /// Ends a check of the lags.
+    pub(crate) fn end_check(&mut self) {
+        self.activity
+            .retain(|index| self.partitions[index].awaits_first_fetch());
     }
 
     /// Returns the state of its partition with this index.
@@ -205,11 +242,8 @@ fn assign(
         for assigned in &mut assignment {
             assigned.push(partitions[random.below(count as u64) as usize]);
         }
-        partitions.retain(|partition| {
-            assignment
-                .iter()
-                .all(|assigned| !assigned.contains(partition))
-        });
+        let taken: BTreeSet<_> = assignment.iter().flatten().collect();
+        partitions.retain(|partition| !taken.contains(partition));
     }
 
     // The members take turns, until each remaining partition has enough of them.

@@ -32,6 +32,25 @@ pub(super) struct Waiting {
     done_at: SimTime,
 }
 
+/// A read that has found no records in a partition. Until the log or the group's state there changes, another read
+/// at that broker would find none either, and change nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct EmptyRead {
+    broker: BrokerIndex,
+    log_version: u32,
+}
+
+impl EmptyRead {
+    #[inline]
+    fn now(broker: BrokerIndex, partition: PartitionIndex, cx: &ClientContext<'_>) -> Self {
+        let log_version = cx.environment.log_versions.of(partition);
+        EmptyRead {
+            broker,
+            log_version,
+        }
+    }
+}
+
 impl Waiting {
     /// Whether the broker may keep the request for longer, if it has too few records.
     fn may_wait(&self, now: SimTime) -> bool {
@@ -57,8 +76,8 @@ impl ShareGroup {
                 request
             }
             Body::Closed if self.spec.settings.rules.releases_on_disconnect() => {
-                for partition in &mut self.partitions {
-                    partition.release(broker, member, cx);
+                for index in self.indices() {
+                    self.partition(index).release(broker, member, cx);
                 }
                 return;
             }
@@ -85,8 +104,11 @@ impl ShareGroup {
 
         let requested_count = request.partitions.len();
         request.partitions.retain(|&partition| {
-            let slot = cx.config.partitions[partition].slot_of(broker);
-            slot.is_some_and(|slot| cx.view().replica(partition, slot).state().is_leading())
+            let leads = |slot| cx.view().replica(partition, slot).state().is_leading();
+            self.is_quiet(broker, partition, cx)
+                || cx.config.partitions[partition]
+                    .slot_of(broker)
+                    .is_some_and(leads)
         });
         if request.partitions.is_empty() && requested_count > 0 {
             done_at += ERROR_DELAY;
@@ -107,6 +129,18 @@ impl ShareGroup {
             cx.schedule(waiting.deadline, Scheduled::Share(self.index, event));
             self.waiting[broker].push(waiting);
         }
+    }
+
+    /// Whether a broker leads a partition, and a read there would repeat an [`EmptyRead`].
+    #[inline]
+    fn is_quiet(
+        &self,
+        broker: BrokerIndex,
+        partition: PartitionIndex,
+        cx: &ClientContext<'_>,
+    ) -> bool {
+        self.empty_reads[partition.index() - self.first_partition]
+            == Some(EmptyRead::now(broker, partition, cx))
     }
 
     /// Starts all partitions at the group's first request. Does nothing at later ones.
@@ -198,14 +232,17 @@ impl ShareGroup {
         cx: &mut ClientContext<'_>,
     ) -> ShareResponse {
         let mut readable = Vec::new();
+        let mut quiet = 0;
         for &index in &request.partitions {
-            if let Some(offsets) = self.partition(index).prepare_read(broker, cx) {
+            if self.is_quiet(broker, index, cx) {
+                quiet += 1;
+            } else if let Some(offsets) = self.partition(index).prepare_read(broker, cx) {
                 readable.push((index, offsets));
             }
         }
         let settings = self.spec.client.consumer;
         let rules = self.spec.settings.rules;
-        let max_bytes = rules.partition_max_bytes(&settings, readable.len());
+        let max_bytes = rules.partition_max_bytes(&settings, readable.len() + quiet);
 
         // Partitions with a new fetch offset come last (`DelayedShareFetch.combineLogReadResponse`).
         readable.sort_by_key(|(index, offsets)| {
@@ -213,6 +250,10 @@ impl ShareGroup {
         });
         for (index, offsets) in &readable {
             self.partition(*index).cached_offset = Some(offsets.start);
+            if offsets.is_empty() {
+                self.empty_reads[index.index() - self.first_partition] =
+                    Some(EmptyRead::now(broker, *index, cx));
+            }
         }
         readable.retain(|(_, offsets)| !offsets.is_empty());
 

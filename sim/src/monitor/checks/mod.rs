@@ -7,7 +7,7 @@ pub(super) mod acks;
 pub(super) mod epochs;
 mod fencing;
 mod invariants;
-mod lag;
+pub(super) mod lag;
 mod logs;
 mod membership;
 mod removal;

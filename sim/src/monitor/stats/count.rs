@@ -3,12 +3,11 @@
 use std::ops::Range;
 
 use super::{ReplicatedBytes, Stats, consumer};
-use crate::engine::SimDuration;
 use crate::engine::SimTime;
-use crate::event::{BrokerChangeKind, LagSample};
+use crate::event::BrokerChangeKind;
 use crate::hardware::network::{Envelope, Network, Peer};
 use crate::monitor::tracker::{IsrUpdate, Transition};
-use crate::summary::{TimestampStats, WaitEnd};
+use crate::summary::{LagCheck, TimestampStats, WaitEnd};
 use isrlab_protocol::client::SizeLimit;
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -197,8 +196,8 @@ impl Stats {
         }
     }
 
-    /// Adds one formula's samples of a reader's partitions. `cycle` is the time for one poll and its records.
-    pub(crate) fn add_lags(&mut self, samples: &[LagSample<'_>], cycle: SimDuration, now: SimTime) {
-        self.totals.lag.record(now, samples, cycle);
+    /// Adds one formula's check of a reader.
+    pub(crate) fn add_lags(&mut self, check: &LagCheck<'_>, now: SimTime) {
+        self.totals.lag.record(now, check);
     }
 }

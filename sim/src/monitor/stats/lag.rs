@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::consumer::Consumers;
 use super::exposure::Exposures;
 use super::extremes::Extremes;
+use super::lag_sums::LagSums;
 use crate::engine::SimTime;
 use crate::event::reader::ReaderPartition;
 use crate::monitor::tracker::{Reader, Readers, Tracker};
@@ -26,6 +27,9 @@ pub(crate) struct Lags {
     pub(super) consumers: Consumers,
     mirrors: Vec<Extremes>,
     share_groups: Vec<Extremes>,
+    /// For each reader, one for each formula.
+    mirror_sums: Vec<Vec<LagSums>>,
+    share_sums: Vec<Vec<LagSums>>,
     /// The partitions in which the current event may have raised the lag of a follower.
     stale_followers: Vec<PartitionIndex>,
     /// The partitions in which the current event may have changed the lag of a reader.
@@ -41,21 +45,35 @@ impl Lags {
                 spec.lag.tolerance,
             )
         };
-        let mirrors = spec.lag.mirrors.iter();
-        let groups = spec.lag.share_groups.iter();
+        let sums = |partitions, kind| vec![LagSums::new(partitions); spec.lag.formulas(kind).len()];
+
+        // The number of partitions of each reader.
+        let mirrors = spec
+            .lag
+            .mirrors
+            .iter()
+            .map(|mirror| mirror.partitions.len());
+        let groups = spec
+            .lag
+            .share_groups
+            .iter()
+            .map(|group| spec.topics[group.topic].partitions.len());
         let mut lags = Lags {
             has_readers: !tracker.readers.by_partition.is_empty(),
             consumers: Consumers::new(spec),
             mirrors: mirrors
-                .map(|mirror| extremes(mirror.partitions.len(), ReaderKind::Mirror))
+                .clone()
+                .map(|count| extremes(count, ReaderKind::Mirror))
                 .collect(),
             share_groups: groups
-                .map(|group| {
-                    extremes(
-                        spec.partitions_of(group.topic).len(),
-                        ReaderKind::ShareGroup,
-                    )
-                })
+                .clone()
+                .map(|count| extremes(count, ReaderKind::ShareGroup))
+                .collect(),
+            mirror_sums: mirrors
+                .map(|count| sums(count, ReaderKind::Mirror))
+                .collect(),
+            share_sums: groups
+                .map(|count| sums(count, ReaderKind::ShareGroup))
                 .collect(),
             stale_followers: Vec::new(),
             stale_readers: Vec::new(),
@@ -95,6 +113,15 @@ impl Lags {
         if self.has_readers && self.stale_readers.last() != Some(&partition) {
             self.stale_readers.push(partition);
         }
+    }
+
+    /// Returns the latest samples of a reader's partitions by the formula with this index.
+    pub(crate) fn sums(&mut self, kind: ReaderKind, reader: usize, formula: usize) -> &mut LagSums {
+        let readers = match kind {
+            ReaderKind::Mirror => &mut self.mirror_sums,
+            ReaderKind::ShareGroup => &mut self.share_sums,
+        };
+        &mut readers[reader][formula]
     }
 
     /// Stores the lag that each formula reports for a mirror's partition.
@@ -180,6 +207,7 @@ impl Lags {
     ) {
         let mut store = |name: &str, extremes: &Extremes| {
             if let Some(reader) = summary.readers.get_mut(name) {
+                reader.catch_up();
                 extremes.copy_to(reader, now);
             }
         };

@@ -10,6 +10,7 @@ mod exposure;
 mod extremes;
 mod isr;
 mod lag;
+mod lag_sums;
 mod shutdowns;
 mod stalls;
 
@@ -166,18 +167,6 @@ impl Stats {
         now: SimTime,
     ) {
         self.lags.consumers.sample(spec, view, consumers, now);
-    }
-
-    /// Copies the extremes of mirrors and share groups into their totals.
-    pub(super) fn summarise_lags(
-        &mut self,
-        spec: &ClusterSpec,
-        tracker: &Tracker,
-        view: &View<'_>,
-        now: SimTime,
-    ) {
-        self.lags
-            .summarise(spec, tracker, view, &mut self.totals.lag, now);
     }
 
     /// Names the first reader that is [falling behind](crate::summary::Backlog::is_falling_behind).

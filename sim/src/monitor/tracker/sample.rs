@@ -3,8 +3,9 @@
 use super::Tracker;
 use super::partition::lag_ms;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::{Event, LagSample, Observer, ReplicaSample, Sample};
+use crate::event::{Event, Observer, ReplicaSample, Sample};
 use crate::spec::LagSpec;
+use crate::summary::LagCheck;
 use crate::view::View;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::node::REPLICAS_MAX;
@@ -118,25 +119,37 @@ impl Tracker {
         }
     }
 
-    /// Emits one formula's total for a reader, and its samples of single partitions if those are due.
+    /// Whether a sample of the lags at this time includes the single partitions.
+    pub(crate) fn are_partition_lags_due(&self, at: SimTime) -> bool {
+        let sampling = &self.lag_sampling;
+        // If one formula or reader has emitted its partitions at this time, the others do so too.
+        at - sampling.emitted_at >= sampling.partition_interval
+            || at == sampling.emitted_at
+            || at == sampling.last_sample
+    }
+
+    /// Emits one formula's total for a reader, and its single partitions if those are due. `check` then has them all.
     pub(crate) fn emit_lags(
         &mut self,
         at: SimTime,
-        samples: &[LagSample<'_>],
+        check: &LagCheck<'_>,
         observer: &mut dyn Observer,
     ) {
-        let sampling = &mut self.lag_sampling;
-        // If one formula or reader has emitted its partitions at this time, the others do so too.
-        let is_due = at - sampling.emitted_at >= sampling.partition_interval
-            || at == sampling.emitted_at
-            || at == sampling.last_sample;
-        // The sample of a single partition would only repeat the total.
-        if samples.len() > 1 && is_due {
-            sampling.emitted_at = at;
-            for sample in samples {
+        // The sample of a single partition is also the total.
+        if let (1, &[(_, mut only)]) = (check.partitions, check.samples) {
+            only.is_total = true;
+            return observer.emit(at, Event::Lag(&only));
+        }
+
+        if self.are_partition_lags_due(at) {
+            self.lag_sampling.emitted_at = at;
+            for (_, sample) in check.samples {
                 observer.emit(at, Event::Lag(sample));
             }
         }
-        observer.emit(at, Event::Lag(&LagSample::total(samples)));
+        observer.emit(
+            at,
+            Event::Lag(&check.total.sample(check.actor, check.formula, at)),
+        );
     }
 }

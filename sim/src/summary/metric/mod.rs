@@ -573,7 +573,7 @@ mod tests {
             max: Some(2),
             ..Default::default()
         };
-        lag_counts.rises.compared = 1;
+        lag_counts.rises.is_tested = true;
         for kind in ReaderKind::ALL {
             let mut reader = crate::summary::ReaderSummary::new(kind);
             reader.formulas = vec![(Formula::recommended(kind), lag_counts)];

@@ -63,6 +63,7 @@ impl Broker {
             if start > old_start {
                 self.activate_readers(index, cx);
                 self.replicas[index].log_start = start;
+                cx.emit(NodeEvent::LogStartMoved(self.replicas[index].partition));
                 self.replicas[index].verify_retention(cx);
             }
         }

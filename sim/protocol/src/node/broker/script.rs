@@ -14,6 +14,7 @@ impl Broker {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         replica.log_start = replica.log_start.max(replica.state.high_watermark());
+        cx.emit(NodeEvent::LogStartMoved(replica.partition));
         if let Some(segments) = cx.arena.segments.get_mut(&replica.partition) {
             segments.requested_start = replica.log_start;
         }

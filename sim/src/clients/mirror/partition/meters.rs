@@ -12,6 +12,10 @@ use crate::spec::Node;
 use isrlab_protocol::Offset;
 use isrlab_protocol::mirror::{MirrorFormula, OffsetReading};
 
+/// The number of equal readings after which a further one changes nothing but its time. The first computes the lags,
+/// and the second shows that they have not risen.
+const READINGS_UNTIL_REPEAT: u8 = 2;
+
 /// Returns an end offset together with the time at which it was read.
 pub(super) fn reading(offset: Offset, at: SimTime) -> OffsetReading {
     OffsetReading {
@@ -45,17 +49,57 @@ impl MirrorPartition {
         self.emit(event, clients);
     }
 
-    /// Stores the time of a poll without records. Returns whether it can change a lag.
-    pub(crate) fn on_empty_poll(&mut self, read_at: SimTime) -> bool {
-        self.empty_poll_at = Some(read_at);
-        let was_idle = self.is_idle;
-        self.is_idle = true;
-        !was_idle
+    /// Handles a step of the task, which can change the result of the next readings.
+    pub(super) fn on_step(&mut self) {
+        self.quiet_polls = 0;
+        self.on_log_changed();
     }
 
-    /// Applies `empty_poll_at`. Call it before the state of the formulas is read or changed.
+    /// Handles a change of the source's log or leader, which the next checks will read.
+    pub(crate) fn on_log_changed(&mut self) {
+        self.quiet_checks = 0;
+    }
+
+    /// Whether a further empty poll would only repeat the last one.
+    pub(crate) fn repeats_polls(&self) -> bool {
+        self.quiet_polls >= READINGS_UNTIL_REPEAT
+    }
+
+    /// Whether a further check of the lags would only repeat the last one.
+    pub(crate) fn repeats_checks(&self) -> bool {
+        self.quiet_checks >= READINGS_UNTIL_REPEAT
+    }
+
+    /// Handles a poll without records.
+    pub(crate) fn on_empty_poll(&mut self, read_at: SimTime, clients: &mut MirrorClients<'_>) {
+        self.empty_poll_at = Some(read_at);
+        self.is_poll_pending = true;
+        let was_idle = std::mem::replace(&mut self.is_idle, true);
+        if !was_idle {
+            self.take_empty_poll(clients);
+        }
+    }
+
+    /// Stores the time of the last empty poll that the partition has skipped.
+    pub(crate) fn catch_up_on_polls(&mut self, read_at: SimTime) {
+        self.is_poll_pending |= self.empty_poll_at != Some(read_at);
+        self.empty_poll_at = Some(read_at);
+    }
+
+    /// Stores the time of the last check, which the partition may have skipped.
+    pub(crate) fn catch_up_on_checks(&mut self, checked_at: SimTime) {
+        if let Some(end) = self.checked_end {
+            let meter = &mut self.meters[MirrorFormula::Flushed as usize];
+            meter.sampled(reading(end, checked_at), checked_at.into());
+        }
+    }
+
+    /// Applies a pending empty poll. Call it before the state of the formulas is read or changed.
     pub(crate) fn take_empty_poll(&mut self, clients: &mut MirrorClients<'_>) {
-        if let Some(at) = self.empty_poll_at.take() {
+        if std::mem::take(&mut self.is_poll_pending)
+            && let Some(at) = self.empty_poll_at
+        {
+            self.quiet_polls = self.quiet_polls.saturating_add(1);
             // The leader had no more records, so its end offset was the task's position.
             let end = self.task.position();
             self.take_poll(end, reading(end, at), clients);
@@ -108,7 +152,10 @@ impl MirrorPartition {
 
     /// Computes the lag by the formula `flushed`, and frees the timestamps of copied records.
     pub(crate) fn refresh(&mut self, clients: &mut MirrorClients<'_>) {
-        if let Some(end) = self.read_end(None, clients) {
+        let end = self.read_end(None, clients);
+        self.checked_end = end.map(|end| end.offset);
+        self.quiet_checks = self.quiet_checks.saturating_add(1);
+        if let Some(end) = end {
             self.on_sampled(end, MirrorFormula::Flushed, clients);
         }
         if let Some(timestamps) = clients.timestamps(self.stream) {

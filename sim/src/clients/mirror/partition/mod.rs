@@ -18,7 +18,7 @@ use crate::engine::SimTime;
 use crate::event::reader::{ByFormula, MirrorEvent, MirrorView, ReaderPartition};
 use crate::event::{RecordEvent, Span, Stream};
 use crate::spec::{Gaps, MirrorSpec};
-use isrlab_protocol::controller::PartitionIndex;
+use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::mirror::{LagMeter, MirrorFormula, SourceTask};
 use isrlab_protocol::node::PollResult;
 use isrlab_protocol::{Offset, StintId, TimeMs, UNKNOWN_OFFSET};
@@ -33,8 +33,17 @@ pub(super) struct MirrorPartition {
     /// The read position and the records in flight, in source offsets.
     pub task: SourceTask,
     /// When the leader last omitted the partition from a response, because it had no more records.
-    /// The formulas get only the first and last of consecutive such polls, so idle partitions cost little.
     empty_poll_at: Option<SimTime>,
+    /// Whether the formulas lack that poll. They get only the first and last of consecutive such polls.
+    is_poll_pending: bool,
+    /// The leader whose polls the task no longer passes to the partition; see [`super::readings`].
+    pub parked_at: Option<BrokerIndex>,
+    /// The end offset in the latest check of the lags; `None` if no leader responded.
+    pub checked_end: Option<Offset>,
+    /// The number of empty polls that the formulas have got since the last step of the task in this partition.
+    quiet_polls: u8,
+    /// The number of checks since that step, or since a later change of the source's log.
+    quiet_checks: u8,
     /// Whether nothing has happened since the last poll without records. Another one then changes no lag.
     is_idle: bool,
     /// The size of each copy; `None` keeps the size that the record has in the source.
@@ -71,6 +80,11 @@ impl MirrorPartition {
             stream,
             task: SourceTask::start(None, 0),
             empty_poll_at: None,
+            is_poll_pending: false,
+            parked_at: None,
+            checked_end: None,
+            quiet_polls: 0,
+            quiet_checks: 0,
             is_idle: false,
             record_bytes: spec.record_bytes,
             flushed_offset: None,
@@ -95,7 +109,10 @@ impl MirrorPartition {
     }
 
     #[inline]
-    fn emit(&self, event: MirrorEvent, clients: &mut MirrorClients<'_>) {
+    fn emit(&mut self, event: MirrorEvent, clients: &mut MirrorClients<'_>) {
+        if !matches!(event, MirrorEvent::EndOffsetRead { .. }) {
+            self.on_step();
+        }
         clients
             .cx
             .report(|monitor, out| monitor.on_mirror_event(self.id, event, self.view(), out));
@@ -135,6 +152,7 @@ impl MirrorPartition {
         let PollResult { offsets, stint, .. } = polled;
         self.take_empty_poll(clients);
         self.is_idle = false;
+        self.on_step();
 
         let source_start = offsets.start - self.source_base;
         if source_start != self.task.position() {

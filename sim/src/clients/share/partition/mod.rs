@@ -256,7 +256,7 @@ impl Partition {
             stored_write: self.stored_write,
             first_offset: self.first_offset,
             deleted_before_start: self.deleted_before_start,
-            starts_at_end: (!self.has_started || self.awaits_reset)
+            starts_at_end: self.awaits_first_fetch()
                 && self.persisted.start_offset() == UNINITIALIZED_OFFSET
                 && self.spec.offset_reset == Some(OffsetReset::Latest),
             acknowledged: self.counts.acknowledged,
@@ -352,12 +352,17 @@ impl Partition {
             self.led_by = process;
             self.take_over(cx);
             self.awaits_reset = self.persisted.start_offset() == UNINITIALIZED_OFFSET;
-        } else if !self.has_started || self.awaits_reset {
+        } else if self.awaits_first_fetch() {
             // The reset policy applies to the log at the time of the first fetch.
             self.read_state(cx);
         } else if self.log_start() > old_log_start {
             self.emit(SharePartitionEvent::Moved, cx);
         }
+    }
+
+    /// Whether the next fetch may choose the start offset. Until then, the leader reads its state again in each step.
+    pub(super) fn awaits_first_fetch(&self) -> bool {
+        !self.has_started || self.awaits_reset
     }
 
     fn log_start(&self) -> Offset {

@@ -10,11 +10,12 @@ use super::excuse::Excuse;
 use super::mirror_excuses::Excuses;
 use super::reports::{Reports, Round};
 use crate::engine::SimTime;
-use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView};
-use crate::event::{LagParts, LagSample};
+use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView, Renewals};
+use crate::event::{LagParts, LagSample, LagSum};
 use crate::monitor::tracker::MirrorProgress;
 use crate::view::View;
 use isrlab_protocol::formula::{Formula, MirrorFormula};
+use isrlab_protocol::mirror::OffsetReading;
 use isrlab_protocol::properties::Property::*;
 use isrlab_protocol::properties::lag::{LagReport, ReaderProgress};
 use isrlab_protocol::{Offset, TimeMs};
@@ -26,6 +27,31 @@ fn meter_of(formula: &Formula) -> MirrorFormula {
         Formula::Mirror(built_in) => *built_in,
         _ => MirrorFormula::Corrected14112,
     }
+}
+
+/// Stands for the time of an end offset that is renewed without a new sample. [`renew`] replaces it.
+const RENEWED: SimTime = SimTime::MAX;
+
+/// Returns the value for the kind of reading that renews a formula's end offset in a quiet partition, if any does.
+fn by_renewal<T>(formula: &Formula, poll: T, check: T) -> Option<T> {
+    match meter_of(formula) {
+        MirrorFormula::Proposed14112 | MirrorFormula::Corrected14112 => Some(poll),
+        MirrorFormula::Flushed => Some(check),
+        MirrorFormula::LastPolled | MirrorFormula::EndOffsets => None,
+    }
+}
+
+/// Completes the `total` of a mirror's partitions with the end offsets that were renewed.
+pub(crate) fn renew(total: &mut LagSum, formula: &Formula, renewals: Renewals) {
+    let renewed_at = by_renewal(formula, renewals.oldest_poll, Some(renewals.check)).flatten();
+    if let Some((oldest, renewed_at)) = total.end_read_at.as_mut().zip(renewed_at) {
+        *oldest = as_read(renewed_at.into()).min(*oldest);
+    }
+}
+
+/// Converts the time of a meter, which has whole milliseconds.
+fn as_read(at: TimeMs) -> SimTime {
+    SimTime::ZERO + at.to_duration()
 }
 
 /// The lags that a mirror has reported for one partition.
@@ -200,11 +226,11 @@ impl MirrorRecord {
         sample: MirrorSample<'_>,
         (index, formula): (usize, &'a Formula),
         at: SimTime,
-    ) -> LagSample<'a> {
+    ) -> (LagSample<'a>, LagSum) {
         let mirror = sample.view;
         let reports = &self.reports[index];
         let state = mirror.meters[meter_of(formula) as usize].state();
-        LagSample {
+        let lag = LagSample {
             partition: Some(progress.source),
             is_total: false,
             actor,
@@ -221,7 +247,18 @@ impl MirrorRecord {
                 task: sample.task,
                 state: sample.state,
             },
-        }
+        };
+
+        let time_of = |reading: Option<OffsetReading>| reading.map(|reading| as_read(reading.at));
+        let end_read_at = match by_renewal(
+            formula,
+            sample.is_renewed_by_polls,
+            sample.is_renewed_by_checks,
+        ) {
+            Some(true) => Some(RENEWED),
+            _ => time_of(state.leo),
+        };
+        (lag, LagSum::of(&lag, end_read_at, time_of(state.lro)))
     }
 }
 

@@ -15,13 +15,14 @@ mod unprocessed;
 use std::collections::BTreeSet;
 
 use self::mirror::MirrorRecord;
+pub(crate) use self::mirror::renew;
 use self::share::ShareRecord;
 use crate::engine::SimTime;
 use crate::event::reader::{
     Handback, MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent,
     ShareView,
 };
-use crate::event::{Evaluations, LagSample};
+use crate::event::{Evaluations, LagSample, LagSum};
 use crate::monitor::report::{Judge, Reporter};
 use crate::monitor::tracker::{MirrorProgress, Tracker};
 use crate::spec::ClusterSpec;
@@ -146,41 +147,30 @@ impl LagChecker {
         record.reports.iter().map(|reports| reports.lag)
     }
 
-    /// Samples each partition of the mirror with this index and name. `formula` has its index too.
-    pub(crate) fn sample_mirror<'a, 's>(
+    /// Samples a partition of the mirror with this name. `formula` has its index too.
+    pub(crate) fn sample_mirror<'a>(
         &self,
         tracker: &Tracker,
         view: &View<'_>,
-        (reader, name): (usize, &'a str),
+        (id, name): (ReaderPartition, &'a str),
         formula: (usize, &'a Formula),
-        state: impl Fn(ReaderPartition) -> MirrorSample<'s>,
+        state: MirrorSample<'_>,
         at: SimTime,
-    ) -> impl Iterator<Item = LagSample<'a>> {
-        let partitions = self.mirrors[reader]
-            .iter()
-            .zip(&tracker.readers.mirrors[reader]);
-        partitions
-            .enumerate()
-            .map(move |(index, (record, progress))| {
-                let state = state(ReaderPartition { reader, index });
-                record.sample(progress, view, name, state, formula, at)
-            })
+    ) -> (LagSample<'a>, LagSum) {
+        let progress = &tracker.readers.mirrors[id.reader][id.index];
+        self.mirrors[id.reader][id.index].sample(progress, view, name, state, formula, at)
     }
 
-    /// Samples each partition of the share group with this index and name. `formula` has its index too.
+    /// Samples a partition of the share group with this name. `formula` has its index too.
     pub(crate) fn sample_share_group<'a>(
         &self,
         view: &View<'_>,
-        (reader, name): (usize, &'a str),
+        (id, name): (ReaderPartition, &'a str),
         formula: (usize, &'a Formula),
-        state: impl Fn(ReaderPartition) -> ShareView<'a>,
+        state: ShareView<'a>,
         at: SimTime,
-    ) -> impl Iterator<Item = LagSample<'a>> {
-        let partitions = self.share_groups[reader].iter();
-        partitions.enumerate().map(move |(index, record)| {
-            let state = state(ReaderPartition { reader, index });
-            record.sample(view, name, state, formula, at)
-        })
+    ) -> (LagSample<'a>, LagSum) {
+        self.share_groups[id.reader][id.index].sample(view, name, state, formula, at)
     }
 
     /// Returns the first violation of each guarantee by each formula of the user.

@@ -105,7 +105,7 @@ impl Reports {
         let had_setback = setbacks != previous.setbacks;
 
         let counts = ExcessRises {
-            compared: 1,
+            is_tested: true,
             count: has_risen.into(),
             alone: (has_risen && !had_setback).into(),
             max: rise,

@@ -14,7 +14,7 @@ use super::share_excuses::Excuses;
 use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
 use crate::event::reader::{Handback, SharePartitionEvent, ShareView};
-use crate::event::{Cause, Evaluation, LagParts, LagSample};
+use crate::event::{Cause, Evaluation, LagParts, LagSample, LagSum};
 use crate::monitor::tracker::{readable_by_share_group, share_backlog};
 use crate::spec::ShareGroupSpec;
 use crate::suspects::{Clue, suspected_cause};
@@ -259,11 +259,11 @@ impl ShareRecord {
         state: ShareView<'a>,
         (index, formula): (usize, &'a Formula),
         at: SimTime,
-    ) -> LagSample<'a> {
+    ) -> (LagSample<'a>, LagSum) {
         let age = |read: Option<SimTime>| read.map(|read| (at - read).into());
         let leader = state.leader;
         let reports = &self.reports[index];
-        LagSample {
+        let lag = LagSample {
             partition: Some(self.partition),
             is_total: false,
             actor,
@@ -287,7 +287,11 @@ impl ShareRecord {
                     .count(state, readable_by_share_group(view, self.partition, state)),
                 has_deleted: self.unprocessed.has_deleted,
             },
-        }
+        };
+        (
+            lag,
+            LagSum::of(&lag, self.reported.end_at, self.reported.summary_at),
+        )
     }
 
     /// Returns an excuse if the leader has a known bug that skips records or moves the start offset back.
