@@ -65,7 +65,11 @@ fn escape(text: &str) -> String {
             escaped += line;
         }
     }
-    escaped.replace("##[", "##\\u005b")
+    // A trace is long, and the search for one character is much faster.
+    if escaped.contains('#') {
+        escaped = escaped.replace("##[", "##\\u005b");
+    }
+    escaped
 }
 
 static IS_PRINTING: AtomicBool = AtomicBool::new(false);

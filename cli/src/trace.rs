@@ -321,7 +321,7 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
     let diagram = Diagram::new(&run.spec, filter);
     let profile = run.spec.profile.name();
     let seed = run.seed;
-    let mut header = format!(
+    let header = format!(
         "{scenario} under {profile}, seed {seed}: from {from} to {}\n{}\n",
         run.end_of(filter),
         diagram.header()
@@ -331,13 +331,13 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
     let mut lines = 0_u64;
     let traced = run.trace(filter, |line| {
         lines += 1;
-        write_result = match args.format {
-            TraceFormat::Text => {
-                // The header comes with the first line, so an empty trace has none.
-                writeln!(out, "{}{}", std::mem::take(&mut header), diagram.line(line))
-            }
-            TraceFormat::Jsonl => writeln!(out, "{}", line.json()),
+        let text = match args.format {
+            // The header comes with the first line, so an empty trace has none.
+            TraceFormat::Text if lines == 1 => header.clone() + &diagram.line(&line),
+            TraceFormat::Text => diagram.line(&line),
+            TraceFormat::Jsonl => line.json(),
         };
+        write_result = writeln!(out, "{text}");
         write_result.is_ok()
     });
     if let Err(error) = write_result.and_then(|()| out.flush())

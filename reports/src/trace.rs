@@ -16,15 +16,20 @@ use isrlab_sim::event::{
 };
 use isrlab_sim::spec::{ClusterSpec, Node};
 use isrlab_sim::summary::RunSummary;
-use serde::Serialize;
+use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::json;
 
-use crate::fields::{Description, Field, describe};
+use crate::fields::{Description, Empty, Field, describe, push_fields};
 
 /// The most nodes that get a column each. With more, each line names its nodes.
 const COLUMNS_MAX: usize = 12;
 /// The width of a node's column, including one space.
 const COLUMN_CHARS: usize = 6;
+/// The widths of the time and of the kind. A longer text shifts the rest of its line.
+const TIME_CHARS: usize = 14;
+const KIND_CHARS: usize = 17;
+/// Most lines are shorter than this, so that their text need not grow.
+const LINE_BYTES_RESERVED: usize = 384;
 
 /// Selects events. An empty list matches every event.
 #[derive(Clone, Debug)]
@@ -161,8 +166,11 @@ impl<'a> Tracer<'a> {
         if matches(partitions, &description.partitions, unnamed)
             && matches(brokers, &description.brokers, unnamed)
         {
-            self.kinds.insert(description.kind.clone());
-            if kinds.is_empty() || kinds.contains(&description.kind) {
+            let kind = &*description.kind;
+            if !self.kinds.contains(kind) {
+                self.kinds.insert(kind.to_owned());
+            }
+            if kinds.is_empty() || kinds.iter().any(|wanted| wanted == kind) {
                 (self.on_line)(Line {
                     at,
                     place,
@@ -190,18 +198,14 @@ impl<'a> Tracer<'a> {
             description.partitions.extend(shared);
         }
 
-        let mut add = |name: &str, value| {
-            description
-                .fields
-                .push((name.to_owned(), Field::Scalar(value)))
-        };
+        let mut add = |name: &'static str, value| description.fields.push((name.into(), value));
         match *event {
             Event::MessageSent { departs, .. } if departs != at => {
-                add("departs_ms", json!(departs.as_nanos() as f64 / 1e6))
+                add("departs_ms", millis(departs).into())
             }
             Event::MessageArrived {
                 is_deferred: true, ..
-            } => add("deferred", json!(true)),
+            } => add("deferred", Field::Bool(true)),
             _ => {}
         }
 
@@ -342,46 +346,51 @@ fn subject(event: &Event<'_>, description: &Description) -> Option<Node> {
                 .fields
                 .iter()
                 .find(|(name, _)| name == "producer" || name == "consumer")?;
-            Some(Node::Client(client.to_string()))
+            Some(Node::Client(client.clone().into_text().into_owned()))
         }
     }
 }
 
 fn label(node: &Node) -> String {
     match node {
-        Node::Broker(id) => format!("b{id}"),
+        Node::Broker(id) => ["b", itoa::Buffer::new().format(*id)].concat(),
         Node::Client(name) => name.clone(),
         Node::Controller | Node::Voter(_) => "ctrl".to_owned(),
     }
 }
 
+fn millis(time: SimTime) -> f64 {
+    time.as_nanos() as f64 / 1e6
+}
+
 impl Line {
     /// Returns one JSON object.
-    pub fn json(self) -> String {
-        let mut head = vec![
-            ("time_ms", json!(self.at.as_nanos() as f64 / 1e6)),
-            ("kind", json!(self.description.kind)),
-        ];
+    pub fn json(&self) -> String {
+        let mut json = Vec::with_capacity(LINE_BYTES_RESERVED);
+        serde_json::to_writer(&mut json, self).expect("all keys are strings");
+        String::from_utf8(json).expect("JSON is UTF-8")
+    }
+}
+
+impl Serialize for Line {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut object = serializer.serialize_map(None)?;
+        object.serialize_entry("time_ms", &millis(self.at))?;
+        object.serialize_entry("kind", &self.description.kind)?;
         if let Place::Message {
             from,
             to,
             has_arrived,
         } = &self.place
         {
-            head.extend([
-                ("sender", json!(label(from))),
-                ("receiver", json!(label(to))),
-                ("arrived", json!(has_arrived)),
-            ]);
+            object.serialize_entry("sender", &label(from))?;
+            object.serialize_entry("receiver", &label(to))?;
+            object.serialize_entry("arrived", has_arrived)?;
         }
-
-        let head = head
-            .into_iter()
-            .map(|(name, value)| (name.to_owned(), Field::Scalar(value)));
-        serde_json::to_string(&Field::Object(
-            head.chain(self.description.fields).collect(),
-        ))
-        .expect("all keys are strings")
+        for (name, field) in &self.description.fields {
+            object.serialize_entry(name, field)?;
+        }
+        object.end()
     }
 }
 
@@ -389,6 +398,8 @@ impl Line {
 pub struct Diagram {
     /// The node of each column; empty if there are too many nodes.
     columns: Vec<Node>,
+    /// Enough spaces to pad any part of a line.
+    spaces: String,
 }
 
 impl Diagram {
@@ -416,7 +427,10 @@ impl Diagram {
         if columns.len() > COLUMNS_MAX {
             columns.clear();
         }
-        Diagram { columns }
+        Diagram {
+            columns,
+            spaces: " ".repeat(COLUMNS_MAX * COLUMN_CHARS),
+        }
     }
 
     /// Returns the legend and the headings.
@@ -426,23 +440,27 @@ impl Diagram {
             .columns
             .iter()
             .map(|node| format!("{:COLUMN_CHARS$.1$}", label(node), COLUMN_CHARS - 1));
-        let headings = self.row("time in s", &labels.collect::<String>(), "kind", "fields");
+        let labels = one_line(&labels.collect::<String>());
+        let headings = self.row("time in s", &labels, "kind", "fields");
         format!("● happens, ○┄▷ a message is sent, ├─▶ it arrives\n\n{headings}")
     }
 
     /// Formats one event, without a line break.
-    pub fn line(&self, line: Line) -> String {
+    pub fn line(&self, line: &Line) -> String {
         let time = format!(
             "{}.{:09}",
             line.at.as_secs(),
             line.at.as_nanos() % 1_000_000_000
         );
-        let fields = Field::Object(line.description.fields);
-        let fields = match line.place {
-            Place::At(_) => format!("{fields}"),
-            // The alternate form omits empty fields.
-            Place::Message { .. } => format!("{fields:#}"),
+        let empty = match line.place {
+            Place::At(_) => Empty::Shown,
+            Place::Message { .. } => Empty::Omitted,
         };
+        let mut fields = String::with_capacity(LINE_BYTES_RESERVED);
+        push_fields(&mut fields, &line.description.fields, empty);
+
+        // Names in a scenario may contain line breaks.
+        let fields = one_line(fields.trim_end());
         self.row(
             &time,
             &self.draw(&line.place),
@@ -451,31 +469,47 @@ impl Diagram {
         )
     }
 
-    /// Aligns the four parts of a line.
+    /// Aligns the four parts of a line. The widths of `format!` would add each space by itself, which is slow.
     fn row(&self, time: &str, nodes: &str, kind: &str, fields: &str) -> String {
-        let width = if self.columns.is_empty() {
+        let nodes_chars = if self.columns.is_empty() {
             4 * COLUMN_CHARS
         } else {
             self.columns.len() * COLUMN_CHARS
         };
-        // Names in a scenario may contain line breaks.
-        one_line(format!("{time:>14}  {nodes:width$}{kind:17} {fields}").trim_end())
+        let padding =
+            |text: &str, width: usize| &self.spaces[..width.saturating_sub(text.chars().count())];
+
+        let mut row = [
+            padding(time, TIME_CHARS),
+            time,
+            "  ",
+            nodes,
+            padding(nodes, nodes_chars),
+            kind,
+            padding(kind, KIND_CHARS),
+            " ",
+            fields,
+        ]
+        .concat();
+        row.truncate(row.trim_end().len());
+        row
     }
 
     /// Draws the mark or the arrow of an event across the columns. Nodes without a column are named instead.
     fn draw(&self, place: &Place) -> String {
         let position =
             |node| Some(self.columns.iter().position(|column| column == node)? * COLUMN_CHARS);
-        let mut cells: Vec<_> = format!("{:COLUMN_CHARS$}", '·')
-            .repeat(self.columns.len())
-            .chars()
-            .collect();
+        let mut cells = [' '; COLUMNS_MAX * COLUMN_CHARS];
+        let cells = &mut cells[..self.columns.len() * COLUMN_CHARS];
+        for column in cells.chunks_mut(COLUMN_CHARS) {
+            column[0] = '·';
+        }
 
         match place {
             Place::At(None) => {}
             Place::At(Some(node)) => match position(node) {
                 Some(at) => cells[at] = '●',
-                None => return label(node),
+                None => return one_line(&label(node)),
             },
             Place::Message {
                 from,
@@ -489,7 +523,12 @@ impl Diagram {
                 };
                 let (Some(tail), Some(head)) = (position(from), position(to)) else {
                     let (_, tip) = arrow.rightwards;
-                    return format!("{} {}{tip} {}", label(from), arrow.shaft, label(to));
+                    return one_line(&format!(
+                        "{} {}{tip} {}",
+                        label(from),
+                        arrow.shaft,
+                        label(to)
+                    ));
                 };
 
                 let (base, tip) = if tail < head {
@@ -502,7 +541,10 @@ impl Diagram {
                 cells[head] = tip;
             }
         }
-        cells.into_iter().collect()
+
+        let mut drawing = String::with_capacity(size_of_val(cells));
+        drawing.extend(&*cells);
+        drawing
     }
 }
 

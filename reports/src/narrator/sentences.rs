@@ -27,7 +27,7 @@ use super::kafka_errors::explain_controller_error;
 use super::step::Actor::{Broker, Controller};
 use super::step::Weight::{Background, Key, Major, Minor, Process};
 use super::step::{Draft, Tone, Weight};
-use crate::fields::{Field, describe};
+use crate::fields::{Empty, describe, push_fields};
 use crate::human::{counted, duration, listed, ms, plural, time};
 use crate::run_log::{
     ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, Write, WriteOutage,
@@ -378,8 +378,8 @@ impl<'a> Narrator<'a> {
             .first()
             .map(|&index| PartitionIndex(index as u32));
 
-        let fields = Field::Object(description.fields);
-        let text = format!("the run reports {} {fields:#}", description.kind);
+        let mut text = format!("the run reports {} ", description.kind);
+        push_fields(&mut text, &description.fields, Empty::Omitted);
         self.add(at, Minor, text);
     }
 

@@ -1,4 +1,4 @@
-//! The memory of a trace does not grow with its window.
+//! The memory of a trace does not grow with its window, and a line needs few allocations.
 
 use isrlab_reports::trace::{Filter, Tracer};
 use isrlab_scenarios::Scenario;
@@ -32,7 +32,12 @@ fn a_window_ten_times_as_long_takes_no_more() {
     let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
     let scenario = scenario.with_overrides(&[("duration", "5.5s")]).unwrap();
     let (few_lines, short) = peak(&scenario, 5_000);
-    let (many_lines, long) = peak(&scenario, 0);
+    let (mut many_lines, mut long) = (0, 0);
+    let allocations = allocator::count_of(|| (many_lines, long) = peak(&scenario, 0));
+    assert!(
+        (allocations as u64) < 10 * many_lines,
+        "{allocations} allocations for {many_lines} lines"
+    );
     assert!(
         many_lines > 9 * few_lines,
         "{few_lines} and {many_lines} lines"

@@ -11,6 +11,13 @@ fn is_unprintable(c: char) -> bool {
         || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }
 
+/// A quick test that most text passes. It has no early exit, so the compiler tests many bytes in one instruction.
+fn is_printable_ascii(text: &str) -> bool {
+    let is_printable = |byte| matches!(byte, b' '..=b'~');
+    text.bytes()
+        .fold(true, |all, byte| all & is_printable(byte))
+}
+
 /// Writes control characters and bidirectional overrides as escapes, such as `\u001b`. Tabs and line ends stay.
 ///
 /// JSON has the same escapes, so a JSON document keeps its meaning.
@@ -35,6 +42,9 @@ pub fn escape(text: &str) -> Cow<'_, str> {
 ///
 /// Tabs and line ends become spaces. Other control characters and bidirectional overrides become U+FFFD.
 pub fn one_line(text: &str) -> String {
+    if is_printable_ascii(text) {
+        return text.to_owned();
+    }
     let replace = |c| match c {
         '\n' | '\r' | '\t' => ' ',
         _ if is_unprintable(c) => char::REPLACEMENT_CHARACTER,
