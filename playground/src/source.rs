@@ -62,10 +62,10 @@ impl Source {
             return Ok(Scenario::from_library(name)?);
         }
 
-        let sent = self.files.iter().map(|(name, text)| InputFile {
-            name: name.clone(),
-            text: text.as_str().into(),
-        });
+        let sent = self
+            .files
+            .iter()
+            .map(|(name, text)| InputFile::new(name.clone(), text.as_str().into()));
         let mut files: Vec<_> = sent.collect();
         // Another scenario may mean another file by the same name.
         if self.name == opening.name {

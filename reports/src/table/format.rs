@@ -151,6 +151,11 @@ impl Display for Digits {
             return f.write_str("0");
         }
 
+        // Most statistics are counts. They need no rounding, which is slow.
+        if value.fract() == 0.0 && value.abs() < 1e9 {
+            return write!(f, "{}", value as i64);
+        }
+
         // Scientific notation rounds to significant digits: one before the point, and eight after it.
         let rounded: f64 = format!("{value:.8e}").parse().map_err(|_| fmt::Error)?;
         write!(f, "{rounded}")
@@ -201,6 +206,8 @@ mod tests {
             (123_456_789_012.0, "123456789000"),
             (-2.5, "-2.5"),
             (20_030.0, "20030"),
+            (-999_999_999.0, "-999999999"),
+            (1_000_000_001.0, "1000000000"),
         ] {
             assert_eq!(Digits(value).to_string(), wanted);
         }

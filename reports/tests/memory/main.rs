@@ -5,6 +5,7 @@ mod allocator;
 #[allow(dead_code, reason = "the integration tests use the rest")]
 #[path = "../integration/common.rs"]
 mod common;
+mod inputs;
 mod sweep;
 mod trace;
 

@@ -708,10 +708,8 @@ impl Plan {
     }
 
     fn from_stored(stored: StoredPlan, provenance: Provenance) -> Result<Self, RunError> {
-        let inputs = stored.inputs.into_iter().map(|(name, text)| InputFile {
-            name,
-            text: text.into(),
-        });
+        let inputs = stored.inputs.into_iter();
+        let inputs = inputs.map(|(name, text)| InputFile::new(name, text.into()));
         let scenario = provenance
             .restore(stored.layers, inputs.collect(), &stored.profiles)
             .map_err(invalid)?;

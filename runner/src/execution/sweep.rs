@@ -44,6 +44,7 @@ impl Plan {
         self.seeds.count = seeds
             .or(sweep_table.and_then(|sweep| sweep.seeds))
             .unwrap_or(default);
+        self.scenario.read_varied_inputs(&self.axes);
         Ok(self)
     }
 

@@ -386,8 +386,8 @@ impl Cases {
 
         let start = match arrivals {
             Arrivals::Recorded { arrivals } => {
-                let mut times = arrivals.iter().map(|arrival| arrival.at);
-                times.find(|&at| at >= usual).unwrap_or(first)
+                let next = arrivals.partition_point(|arrival| arrival.at < usual);
+                arrivals.get(next).map_or(first, |arrival| arrival.at)
             }
             _ if arrivals.are_under_way(usual) => usual,
             // The load has ended by then, or is between two bursts.

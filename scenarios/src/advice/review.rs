@@ -70,14 +70,21 @@ impl Scenario {
     /// Returns the user's settings that could change the result and do not take effect, so that
     /// a test cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
-        let cells = self
-            .diagonal(axes, |axis| axis.values().len())
-            .collect_vec();
+        // Each cell is a whole scenario, so it is kept only for a comparison with files of settings.
+        let mut cells = Vec::new();
+        let mut unused_arrivals = Vec::new();
+        for mut cell in self.diagonal(axes, |axis| axis.values().len()) {
+            unused_arrivals.append(&mut cell.unused_arrivals);
+            if !self.settings_files().is_empty() {
+                cells.push(cell);
+            }
+        }
+
         let mut unused = match &self.input.restored {
             Some(provenance) => provenance.unused_settings(),
             None => self.input.properties.unused(&cells),
         };
-        unused.extend(cells.into_iter().flat_map(|cell| cell.unused_arrivals));
+        unused.extend(unused_arrivals);
         for cell in self.sample_cells(axes) {
             unused.extend(cell.hidden_settings());
             unused.extend(cell.ignored_settings());

@@ -215,11 +215,7 @@ fn producer(
     check_producer_keys(table, at)?;
 
     // The arrivals are filled in below, because a rate in bytes depends on the size of the records.
-    let mut spec = ProducerSpec::new(
-        &table.name,
-        topic,
-        spec::Arrivals::Recorded { arrivals: vec![] },
-    );
+    let mut spec = ProducerSpec::new(&table.name, topic, spec::Arrivals::recorded([]));
     set(
         &mut spec.records_per_arrival,
         table.records_per_request.or(table.records),
@@ -245,21 +241,18 @@ fn producer(
     spec.timestamps.clock = clock(table.clock_offset, table.clock_drift_ppm);
 
     if let Some(records) = table.records_per_request {
-        check_request_size(&spec, records, at)?;
+        // A recorded arrival can have its own number of records.
+        let recorded = table
+            .arrivals
+            .as_ref()
+            .and_then(|table| inputs.records_max(table));
+        check_request_size(&spec, records.max(recorded.unwrap_or(0)), at)?;
     }
     Ok(spec)
 }
 
-/// Refuses a producer whose largest request exceeds [`INT_MAX`] bytes. `records` is `records.per.request`.
-fn check_request_size(spec: &ProducerSpec, mut records: u32, at: &Location) -> Result<(), Problem> {
-    // A recorded arrival can have its own number of records.
-    if let spec::Arrivals::Recorded { arrivals } = &spec.arrivals {
-        records = arrivals
-            .iter()
-            .filter_map(|arrival| arrival.records)
-            .fold(records, u32::max);
-    }
-
+/// Refuses a producer whose largest request, which has this many `records`, exceeds [`INT_MAX`] bytes.
+fn check_request_size(spec: &ProducerSpec, records: u32, at: &Location) -> Result<(), Problem> {
     let bytes = i64::from(records) * i64::from(spec.record_bytes);
     if bytes > INT_MAX {
         let message = format!("makes requests of {bytes} bytes");

@@ -267,7 +267,7 @@ pub(super) fn producers(mirror: &MirrorSpec) -> impl Iterator<Item = ProducerSpe
     tasks.map(|(name, &(_source, (topic, partition)))| ProducerSpec {
         partitioner: Partitioner::Partition(partition),
         record_bytes: mirror.record_bytes.unwrap_or(1),
-        ..ProducerSpec::new(&name, topic, Arrivals::Recorded { arrivals: vec![] })
+        ..ProducerSpec::new(&name, topic, Arrivals::recorded([]))
     })
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use isrlab_sim::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
 use serde::Deserialize;
 
-use super::{Blueprint, InputFiles};
+use super::{Blueprint, InputFile, InputFiles};
 use crate::document::Location;
 use crate::file::Fault;
 use crate::text::diagnostic::Problem;
@@ -61,7 +61,7 @@ pub(super) fn build(
         blueprint.check_assignment(replicas, at.entry("replicas"))?;
         Ok(single_request([(partition, replicas.clone())].into()))
     } else if let Some(name) = &table.file {
-        let targets = parse_plan(blueprint, name, &inputs.read(name, at, ACCEPTED)?, at)?;
+        let targets = parse_plan(blueprint, &inputs.read(name, at, ACCEPTED)?, at)?;
         if targets.len() == 1 {
             Ok(single_request(targets))
         } else {
@@ -179,15 +179,11 @@ fn check_brokers(blueprint: &Blueprint, table: &Fault, at: &Location) -> Result<
     blueprint.check_brokers(table.remove.as_slice(), at.entry("remove"))
 }
 
-/// Parses the `text` of the plan file `name`, and checks it against the cluster.
-fn parse_plan(
-    blueprint: &Blueprint,
-    name: &str,
-    text: &str,
-    at: &Location,
-) -> Result<Targets, Problem> {
-    let file = excerpt(name);
-    let ReassignmentPlan { partitions } = serde_json::from_str(text).or_else(|error| {
+/// Parses a plan file, and checks it against the cluster.
+fn parse_plan(blueprint: &Blueprint, input: &InputFile, at: &Location) -> Result<Targets, Problem> {
+    let file = excerpt(&input.name);
+    let plan = input.parsed(|text| serde_json::from_str::<ReassignmentPlan>(text));
+    let ReassignmentPlan { partitions } = (*plan).as_ref().or_else(|error| {
         // Only for a wrong value does the message of serde quote the file.
         let cause = if error.is_data() {
             format!(
@@ -208,13 +204,13 @@ fn parse_plan(
     }
 
     let mut targets = Targets::new();
-    for Assignment {
-        topic,
+    for &Assignment {
+        ref topic,
         partition,
-        replicas,
+        ref replicas,
     } in partitions
     {
-        let index = blueprint.topic(Some(&topic), at, "file")?;
+        let index = blueprint.topic(Some(topic), at, "file")?;
         let refuse = |problem: &str, accepted: &str| {
             at.refuse(
                 "file",
@@ -233,8 +229,8 @@ fn parse_plan(
             let problem = format!("has {} replicas", replicas.len());
             return refuse(&problem, &format!("1 to {REPLICAS_MAX} replicas"));
         }
-        blueprint.check_assignment(&replicas, at.entry("file"))?;
-        targets.insert((index, partition), replicas);
+        blueprint.check_assignment(replicas, at.entry("file"))?;
+        targets.insert((index, partition), replicas.clone());
     }
     Ok(targets)
 }

@@ -136,6 +136,26 @@ impl Scenario {
         self.reload(self.layers_with(layers), runs)
     }
 
+    /// Adds the files that the values of `axes` name to the [inputs](Scenario::inputs). So all cells share one
+    /// reading of each file, and a stored plan has them all. A mistake is left for [`Scenario::at`] to report.
+    pub fn read_varied_inputs(&mut self, axes: &[Axis]) {
+        for (position, axis) in axes.iter().enumerate() {
+            for (index, value) in axis.values().iter().enumerate() {
+                // The key `file` is either varied itself, or is in a table that is the value.
+                if !axis.key().contains("file") && !value.text().contains("file") {
+                    continue;
+                }
+
+                // A value may be valid only together with the other varied keys.
+                let mut point = axes.iter().map(|axis| (axis, 0)).collect_vec();
+                point[position] = (axis, index);
+                if let Ok(cell) = self.at(&point) {
+                    self.input.inputs = cell.input.inputs;
+                }
+            }
+        }
+    }
+
     /// Returns the index of the value of `axis` that the scenario has without a sweep.
     /// Returns `None` unless exactly one value leaves its runs unchanged.
     pub fn own_value(&self, axis: &Axis) -> Option<usize> {

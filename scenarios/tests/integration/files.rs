@@ -80,10 +80,7 @@ fn recorded_arrivals_are_read_from_beside_the_scenario() {
         records,
     };
     let wanted = vec![at(500, Some(2)), at(500, Some(3)), at(20_000, Some(1))];
-    assert_eq!(
-        spec.producers[0].arrivals,
-        Arrivals::Recorded { arrivals: wanted }
-    );
+    assert_eq!(spec.producers[0].arrivals, Arrivals::recorded(wanted));
 }
 
 fn arrivals(csv: impl AsRef<[u8]>) -> Arrivals {

@@ -288,9 +288,7 @@ mod tests {
             at: SimTime::from_millis(ms),
             records,
         };
-        let recorded = Arrivals::Recorded {
-            arrivals: vec![at(3, None), at(3, Some(2)), at(9, None)],
-        };
+        let recorded = Arrivals::recorded([at(3, None), at(3, Some(2)), at(9, None)]);
         assert_eq!(millis(&recorded, 9), [3, 3, 9]);
     }
 }

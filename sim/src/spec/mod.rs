@@ -15,6 +15,8 @@ mod quorum;
 mod storage;
 mod validate;
 
+use std::sync::Arc;
+
 use serde::Serialize;
 
 pub use capacity::{ClientHost, MachineSpec, RackLink};
@@ -769,11 +771,19 @@ pub enum Arrivals {
     /// At recorded times, in ascending order.
     Recorded {
         /// The arrivals, of which several may have the same time. The list is empty for the producer of a mirror.
-        arrivals: Vec<RecordedArrival>,
+        /// Clones and runs share the list. Unlike `Arc<[_]>`, this type finds a shared list equal without reading it.
+        arrivals: Arc<Vec<RecordedArrival>>,
     },
 }
 
 impl Arrivals {
+    /// Returns [`Arrivals::Recorded`] with a list of its own.
+    pub fn recorded(arrivals: impl IntoIterator<Item = RecordedArrival>) -> Self {
+        Arrivals::Recorded {
+            arrivals: Arc::new(arrivals.into_iter().collect()),
+        }
+    }
+
     /// Returns the time before which no record arrives.
     pub fn start(&self) -> SimTime {
         match self {

@@ -93,12 +93,10 @@ fn a_retry_uses_a_new_connection_and_is_rejected_immediately() {
     let mut spec = one_partition("kafka-3.9", 2, 65_000);
     spec.replication.min_insync_replicas = 2;
     spec.replication.broker_session_timeout = SimDuration::from_secs(60);
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: vec![RecordedArrival {
-            at: at_ms(26_000),
-            records: None,
-        }],
-    };
+    spec.producers[0].arrivals = Arrivals::recorded([RecordedArrival {
+        at: at_ms(26_000),
+        records: None,
+    }]);
     spec.producers[0].settings.acks = Acks::All;
     spec.producers[0].settings.request_timeout = SimDuration::from_secs(20);
     spec.faults = vec![pause(2, 10_000, 49_000)];
@@ -124,12 +122,10 @@ fn a_retry_uses_a_new_connection_and_is_rejected_immediately() {
 fn an_election_loses_unreplicated_records() {
     let mut spec = one_partition("post-4485", 2, 10_000);
     spec.links.follower = LinkSpec::constant(ms(100));
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: vec![RecordedArrival {
-            at: at_ms(4_990),
-            records: Some(2),
-        }],
-    };
+    spec.producers[0].arrivals = Arrivals::recorded([RecordedArrival {
+        at: at_ms(4_990),
+        records: Some(2),
+    }]);
     let election = elect(2);
     spec.faults = vec![named_fault("election", 5_020, election)];
     spec.links.producer = LinkSpec::constant(ms(1));

@@ -6,12 +6,10 @@ use isrlab_sim::summary::ReadAt;
 use crate::common::*;
 
 fn burst(at: u64, records: u32) -> Arrivals {
-    Arrivals::Recorded {
-        arrivals: vec![RecordedArrival {
-            at: at_ms(at),
-            records: Some(records),
-        }],
-    }
+    Arrivals::recorded([RecordedArrival {
+        at: at_ms(at),
+        records: Some(records),
+    }])
 }
 
 /// Returns the first sampling time at which a replica had reached `leo`.
@@ -166,14 +164,10 @@ fn kafka_2_4_and_2_5_respond_immediately_when_the_high_watermark_is_new() {
     // raises the high watermark again, so the next fetch does not wait either.
     let more = |profile: &str| {
         let mut spec = one_partition(profile, 2, 450);
-        spec.producers[0].arrivals = Arrivals::Recorded {
-            arrivals: [100, 200]
-                .map(|at| RecordedArrival {
-                    at: at_ms(at),
-                    records: None,
-                })
-                .into(),
-        };
+        spec.producers[0].arrivals = Arrivals::recorded([100, 200].map(|at| RecordedArrival {
+            at: at_ms(at),
+            records: None,
+        }));
         run(&spec, 1, 0).1.fetches
     };
     assert_eq!(more("kafka-2.3"), 3);

@@ -34,14 +34,10 @@ fn a_broker_handles_one_request_of_a_connection_at_a_time() {
     let mut spec = one_partition("post-4485", 2, 1_000);
     spec.producers[0].settings.acks = Acks::All;
     // Four simultaneous requests: each waits one round trip for the response to the previous one.
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: (0..4)
-            .map(|_| RecordedArrival {
-                at: at_ms(100),
-                records: None,
-            })
-            .collect(),
-    };
+    spec.producers[0].arrivals = Arrivals::recorded((0..4).map(|_| RecordedArrival {
+        at: at_ms(100),
+        records: None,
+    }));
     let (log, _) = run(&spec, 1, 0);
     let latencies: Vec<u64> = log.produced.iter().map(|produced| produced.1).collect();
     assert_eq!(latencies, [5, 10, 15, 20]);
@@ -52,14 +48,10 @@ fn max_in_flight_holds_requests_back() {
     let mut spec = one_partition("post-4485", 1, 1_000);
     spec.links.producer = LinkSpec::constant(ms(10));
     spec.producers[0].settings.max_in_flight = 1;
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: (0..3)
-            .map(|_| RecordedArrival {
-                at: at_ms(100),
-                records: Some(2),
-            })
-            .collect(),
-    };
+    spec.producers[0].arrivals = Arrivals::recorded((0..3).map(|_| RecordedArrival {
+        at: at_ms(100),
+        records: Some(2),
+    }));
     let (log, summary) = run(&spec, 1, 0);
     assert_eq!(log.produced, [(120, 20), (140, 40), (160, 60)]);
     assert_eq!(summary.records_appended, 6);
@@ -101,14 +93,10 @@ fn a_paused_leader_lets_requests_time_out_and_appends_two_duplicates() {
     let mut spec = one_partition("post-4485", 1, 20_000);
     spec.producers[0].settings.request_timeout = ms(1_000);
     spec.producers[0].settings.max_in_flight = 3;
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: [100, 110, 120]
-            .map(|at| RecordedArrival {
-                at: at_ms(at),
-                records: None,
-            })
-            .into(),
-    };
+    spec.producers[0].arrivals = Arrivals::recorded([100, 110, 120].map(|at| RecordedArrival {
+        at: at_ms(at),
+        records: None,
+    }));
     spec.faults = vec![pause(1, 50, 1_500)];
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!(
@@ -135,12 +123,10 @@ fn a_request_that_cannot_be_delivered_in_time_fails() {
     let mut spec = one_partition("post-4485", 1, 20_000);
     spec.producers[0].settings.request_timeout = ms(1_000);
     spec.producers[0].settings.delivery_timeout = ms(2_500);
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: vec![RecordedArrival {
-            at: at_ms(100),
-            records: None,
-        }],
-    };
+    spec.producers[0].arrivals = Arrivals::recorded([RecordedArrival {
+        at: at_ms(100),
+        records: None,
+    }]);
     spec.faults = vec![pause(1, 50, 10_000)];
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!((summary.requests_acked, summary.requests_failed), (0, 1));
@@ -169,14 +155,10 @@ fn a_request_that_cannot_be_delivered_in_time_fails() {
 fn a_full_buffer_blocks_requests_and_then_refuses_them() {
     let mut spec = one_partition("post-4485", 1, 1_000);
     spec.producers[0].settings.buffer_memory = 250;
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: (0..4)
-            .map(|_| RecordedArrival {
-                at: at_ms(100),
-                records: None,
-            })
-            .collect(),
-    };
+    spec.producers[0].arrivals = Arrivals::recorded((0..4).map(|_| RecordedArrival {
+        at: at_ms(100),
+        records: None,
+    }));
     spec.links.producer = LinkSpec::constant(ms(10));
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!(
@@ -196,12 +178,10 @@ fn service_time_is_shared_by_the_request_handlers() {
     spec.brokers[0].io_threads = 2;
     // Use three producers, because a broker handles the requests of one connection in sequence.
     let producer = |name: &str| {
-        let arrivals = Arrivals::Recorded {
-            arrivals: vec![RecordedArrival {
-                at: at_ms(100),
-                records: None,
-            }],
-        };
+        let arrivals = Arrivals::recorded([RecordedArrival {
+            at: at_ms(100),
+            records: None,
+        }]);
         ProducerSpec::new(name, 0, arrivals)
     };
     spec.producers = vec![producer("a"), producer("b"), producer("c")];
@@ -236,12 +216,10 @@ fn bandwidth_makes_large_requests_slow() {
     let mut spec = one_partition("post-4485", 1, 1_000);
     spec.links.producer.bandwidth = Some(1_000_000);
     spec.producers[0].record_bytes = 10_000 - 96;
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: vec![RecordedArrival {
-            at: at_ms(100),
-            records: None,
-        }],
-    };
+    spec.producers[0].arrivals = Arrivals::recorded([RecordedArrival {
+        at: at_ms(100),
+        records: None,
+    }]);
     let (log, _) = run(&spec, 1, 0);
     assert_eq!(log.produced, [(110, 10)]);
 }

@@ -126,9 +126,7 @@ fn beyond_the_end(more: u32) -> ClusterSpec {
         at: SimTime::from_secs(at),
         records: Some(records),
     });
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: arrivals.collect(),
-    };
+    spec.producers[0].arrivals = Arrivals::recorded(arrivals);
     spec.faults = vec![
         crash(2, 10_000, Some(40_000)),
         crash(1, 30_000, Some(60_000)),
@@ -202,9 +200,7 @@ fn alternating_leaders() -> ClusterSpec {
         .into_iter()
         .zip(records)
         .map(|(at, records)| RecordedArrival { at, records });
-    spec.producers[0].arrivals = Arrivals::Recorded {
-        arrivals: arrivals.collect(),
-    };
+    spec.producers[0].arrivals = Arrivals::recorded(arrivals);
     spec.faults = vec![
         crash(1, 20_000, Some(55_000)),
         crash(2, 50_000, Some(95_000)),

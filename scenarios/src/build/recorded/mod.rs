@@ -6,16 +6,19 @@
 //! An arrival is the moment at which the application passes records to its producer.
 
 mod number;
+mod recording;
 mod table;
 
+use std::any::Any;
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::RecordedArrival;
 
-use self::table::{Recording, Table};
+use self::recording::Recording;
+use self::table::Table;
 use super::check_order;
 use crate::allow::check_names::{COLUMNS, ROWS};
 use crate::allow::unused::UnusedSetting;
@@ -35,12 +38,42 @@ const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, tim
                         an optional column records, with commas, semicolons or tabs between them";
 
 /// A file that a scenario reads: recorded arrivals, or a reassignment plan.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct InputFile {
     /// The path as the scenario has it.
     pub name: String,
     /// The whole content, as it was first read.
     pub text: Arc<str>,
+    /// The results of [`Self::parsed`]. All copies share them, so the cells of a sweep do too.
+    parsed: Arc<Mutex<Vec<Arc<dyn Any + Send + Sync>>>>,
+}
+
+impl InputFile {
+    /// Creates a file from its path in the scenario and its content.
+    pub fn new(name: String, text: Arc<str>) -> Self {
+        InputFile {
+            name,
+            text,
+            parsed: Arc::default(),
+        }
+    }
+
+    /// Returns the result of `parse` for the text. Only the first call for each type `T` parses it.
+    pub(super) fn parsed<T: Any + Send + Sync>(&self, parse: impl FnOnce(&str) -> T) -> Arc<T> {
+        let mut results = self.parsed.lock().expect("no parser panics");
+        let earlier = results
+            .iter()
+            .find_map(|result| result.clone().downcast().ok());
+        earlier.unwrap_or_else(|| {
+            let result = Arc::new(parse(&self.text));
+            results.push(result.clone());
+            result
+        })
+    }
+
+    fn recording(&self) -> Arc<Result<Recording, FileError>> {
+        self.parsed(|text| Table::open(text)?.read())
+    }
 }
 
 /// Finds the files of a scenario, and reads each one once.
@@ -112,7 +145,7 @@ enum FileError {
 
 impl FileError {
     /// Fails with a problem about the key `file` of the table `at`.
-    fn refuse<T>(self, name: &str, at: &Location, accepted: &str) -> Result<T, Problem> {
+    fn refuse<T>(&self, name: &str, at: &Location, accepted: &str) -> Result<T, Problem> {
         at.refuse("file", format!("{}:{self}", excerpt(name)), accepted)
     }
 }
@@ -125,10 +158,23 @@ impl InputFiles {
             .iter()
             .filter_map(|table| table.arrivals.as_ref()?.file.as_ref());
         // `Self::arrivals` reports a file that cannot be read.
-        let starts =
-            names.filter_map(|name| Table::open(&self.text(name).ok()?).ok()?.first_time());
+        let starts = names.filter_map(|name| self.inspect(name, |recording| recording.start));
         let unix_starts = starts.filter(|&start| start >= UNIX_TIME_MIN);
         unix_starts.min().unwrap_or_default()
+    }
+
+    /// Returns the most records of an arrival in a table; `None` if it gives no numbers of records.
+    pub(super) fn records_max(&mut self, table: &Arrivals) -> Option<u32> {
+        match &table.file {
+            Some(name) => self.inspect(name, |recording| recording.records_max)?,
+            None => table.records.iter().flatten().copied().max(),
+        }
+    }
+
+    /// Returns a fact about the CSV file `name`; `None` if the file has a mistake.
+    fn inspect<T>(&mut self, name: &str, fact: impl FnOnce(&Recording) -> T) -> Option<T> {
+        let recording = self.file(name).ok()?.recording();
+        (*recording).as_ref().ok().map(fact)
     }
 
     /// Returns the arrivals of a table of kind `recorded`, without those of 0 records.
@@ -137,7 +183,7 @@ impl InputFiles {
         table: &Arrivals,
         load: Load<'_>,
         at: &Location,
-    ) -> Result<Vec<RecordedArrival>, Problem> {
+    ) -> Result<Arc<Vec<RecordedArrival>>, Problem> {
         if table.records.is_some() && table.times.is_none() {
             return at.refuse(
                 "records",
@@ -147,11 +193,10 @@ impl InputFiles {
         }
         at.require_one_of(["file", "times"], "a CSV file, or `times`")?;
 
-        let mut arrivals = match &table.file {
+        let arrivals = match &table.file {
             Some(name) => self.arrivals_in_file(name, load, at)?,
-            None => listed_arrivals(table, at)?,
+            None => Arc::new(listed_arrivals(table, at)?),
         };
-        arrivals.retain(|arrival| arrival.records != Some(0));
 
         let place = excerpt(table.file.as_deref().unwrap_or_default());
         self.unused.extend(load.late_rows(&arrivals, &place));
@@ -164,43 +209,33 @@ impl InputFiles {
         name: &str,
         load: Load<'_>,
         at: &Location,
-    ) -> Result<Vec<RecordedArrival>, Problem> {
-        let text = self.read(name, at, ACCEPTED)?;
-        let table = Table::open(&text).or_else(|error| error.refuse(name, at, ACCEPTED))?;
-        let Recording {
-            mut arrivals,
-            ignored,
-        } = table
-            .read()
+    ) -> Result<Arc<Vec<RecordedArrival>>, Problem> {
+        let recording = self.read(name, at, ACCEPTED)?.recording();
+        let recording = (*recording)
+            .as_ref()
             .or_else(|error| error.refuse(name, at, ACCEPTED))?;
-        if let Some(reason) = ignored {
-            let header = format!("{}:{}", excerpt(name), table.header_line());
-            self.unused.push(load.unused(COLUMNS, &header, &reason));
+        if let Some((line, reason)) = &recording.ignored {
+            let header = format!("{}:{line}", excerpt(name));
+            self.unused.push(load.unused(COLUMNS, &header, reason));
         }
-
-        if arrivals[0].at >= UNIX_TIME_MIN {
-            for arrival in &mut arrivals {
-                arrival.at = SimTime::ZERO + (arrival.at - load.unix_origin);
-            }
-        }
-        Ok(arrivals)
+        Ok(recording.arrivals(load.unix_origin))
     }
 
-    /// Returns the text of the file `name`, which is the value of `file` in the table `at`.
+    /// Returns the file `name`, which is the value of `file` in the table `at`.
     pub(super) fn read(
         &mut self,
         name: &str,
         at: &Location,
         accepted: &str,
-    ) -> Result<Arc<str>, Problem> {
-        self.text(name)
+    ) -> Result<InputFile, Problem> {
+        self.file(name)
             .or_else(|error| error.refuse(name, at, accepted))
     }
 
-    /// Returns the text of a file. Only the first call for a name reads the disk.
-    fn text(&mut self, name: &str) -> Result<Arc<str>, FileError> {
+    /// Returns a file. Only the first call for a name reads the disk.
+    fn file(&mut self, name: &str) -> Result<InputFile, FileError> {
         if let Some(cached) = self.files.iter().find(|cached| cached.name == name) {
-            return Ok(cached.text.clone());
+            return Ok(cached.clone());
         }
 
         let path = self.path(name)?;
@@ -216,12 +251,9 @@ impl InputFiles {
         }
 
         // Only ASCII matters in these files, so a title or a note may be in any code page.
-        let text: Arc<str> = decode(&bytes).text.into();
-        self.files.push(InputFile {
-            name: name.to_owned(),
-            text: text.clone(),
-        });
-        Ok(text)
+        let file = InputFile::new(name.to_owned(), decode(&bytes).text.into());
+        self.files.push(file.clone());
+        Ok(file)
     }
 
     /// Resolves a name against the scenario's folder. Unless `allow_outside` is set, the file must be within
@@ -244,7 +276,7 @@ impl InputFiles {
     }
 }
 
-/// Returns the arrivals in the keys `times` and `records`.
+/// Returns the arrivals in the keys `times` and `records`, without those of 0 records.
 fn listed_arrivals(table: &Arrivals, at: &Location) -> Result<Vec<RecordedArrival>, Problem> {
     let times = table.times.as_deref().unwrap_or_default();
     check_order(times, PartialOrd::le, at.entry("times"))?;
@@ -256,5 +288,9 @@ fn listed_arrivals(table: &Arrivals, at: &Location) -> Result<Vec<RecordedArriva
         at: at.time(),
         records: table.records.as_ref().map(|records| records[index]),
     });
-    Ok(arrivals.collect())
+    Ok(arrivals.filter(has_records).collect())
+}
+
+fn has_records(arrival: &RecordedArrival) -> bool {
+    arrival.records != Some(0)
 }

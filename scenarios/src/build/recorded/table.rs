@@ -10,6 +10,7 @@ use isrlab_sim::spec::RecordedArrival;
 use itertools::Itertools;
 
 use super::number::{Decimal, DecimalMark};
+use super::recording::Recording;
 use super::{FileError, UNIX_TIME_MIN};
 use crate::text::suggest::{excerpt, nearest};
 
@@ -33,14 +34,6 @@ pub(super) struct Table<'a> {
     columns: Columns,
     /// See [`Self::decimal_mark`].
     decimal_mark: OnceCell<Option<DecimalMark>>,
-}
-
-/// The content of a [`Table`].
-pub(super) struct Recording {
-    /// At least one, with the times that the file gives.
-    pub arrivals: Vec<RecordedArrival>,
-    /// A sentence about the other columns that have values; `None` without any.
-    pub ignored: Option<String>,
 }
 
 impl<'a> Table<'a> {
@@ -75,15 +68,6 @@ impl<'a> Table<'a> {
         })
     }
 
-    pub(super) fn header_line(&self) -> usize {
-        line_at(self.text, self.start)
-    }
-
-    /// Returns the time of the first row; `None` if that has a mistake.
-    pub(super) fn first_time(&self) -> Option<SimTime> {
-        self.time(&self.rows().next()?).ok()
-    }
-
     /// Parses all rows.
     pub(super) fn read(&self) -> Result<Recording, FileError> {
         let mut arrivals: Vec<RecordedArrival> = Vec::new();
@@ -112,7 +96,8 @@ impl<'a> Table<'a> {
             return Err(FileError::Empty);
         }
         let ignored = self.columns.describe_ignored(&has_values);
-        Ok(Recording { arrivals, ignored })
+        let ignored = ignored.map(|reason| (line_at(self.text, self.start), reason));
+        Ok(Recording::new(arrivals, ignored))
     }
 
     /// Returns the rows below the header, except those that have nothing but an index.
