@@ -54,9 +54,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             args.overwrite.in_folder(Some(folder)),
         )?;
 
-        for (name, content) in document::logs_files(&logs) {
-            folder.write(&name, &content)?;
-        }
+        document::write_logs_files(&logs, |name| folder.add(name))?;
         folder.finish(code)?;
         output::note(&format!(
             "Wrote the CSV files and report.html to {}",

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_logs::Period;
-use isrlab_reports::table::{Identity, RunTables, logs_tables, write_checks};
+use isrlab_reports::table::{Identity, RunTables, write_checks, write_logs_tables};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
 use isrlab_runner::{
@@ -299,7 +299,8 @@ fn write_run(run: &mut RealRun, plan: &Plan, folder: &Path) -> Result<(), RunErr
         last_ms: run.start_ms + plan.scenario.duration().as_millis() as i64,
     });
 
-    let mut files = logs_tables(&run.logs);
+    write_logs_tables(&run.logs, |name| Ok(folder.join(name)))?;
+    let mut files: Vec<(String, Vec<u8>)> = Vec::new();
     let timeline = figure::observed(&run.logs).map(|figure| figure.svg_file());
     files.extend(timeline.map(|(name, svg)| (name, svg.into())));
     files.push(("recording.json".into(), run.recording.to_json().into()));

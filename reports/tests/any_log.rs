@@ -32,6 +32,8 @@ proptest! {
         let logs = Logs::read(&[file.path().into()]).unwrap();
         let found = document::logs(&logs);
         prop_assert!(!found.text().is_empty());
-        prop_assert!(!document::logs_files(&logs).is_empty());
+        let folder = tempfile::tempdir().unwrap();
+        document::write_logs_files(&logs, |name| Ok(folder.path().join(name))).unwrap();
+        prop_assert!(folder.path().join("report.html").exists());
     }
 }

@@ -8,18 +8,22 @@ mod reading;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::path::PathBuf;
 
 use isrlab_logs::{
     Author, ControllerGap, Ids, IsrChangeBurst, LinePattern, LoggedBrokerChange, LoggedHistory,
     LoggedTruncation, Logs, NO_LEADER, Name, Partition, Period, ReplicaCounts, Summary,
     format_time,
 };
+use isrlab_runner::RunError;
+use isrlab_runner::folder::{AtomicFile, REPORT_FILE};
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
 
 use super::{Block, Document, Item, Mark, Section, TableBuilder, TableCell, non_empty};
 use crate::figure::observed;
 use crate::human::{count, counted, duration, listed, plural};
+use crate::table::write_logs_tables;
 
 /// The maximum number of rows in a table in the terminal.
 const ROWS_MAX: usize = 10;
@@ -31,27 +35,39 @@ const NEXT: &str =
 
 /// Builds the document for the terminal and for JSON.
 pub fn logs(logs: &Logs) -> Document {
-    View::new(logs, ROWS_MAX).document()
+    let view = View::new(logs, ROWS_MAX);
+    Document {
+        data: view.json(),
+        ..view.document()
+    }
 }
 
-/// Returns the name and content of each file of the result folder.
-pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
-    let mut files = crate::table::logs_tables(logs);
-    let mut page = View::new(logs, PAGE_ROWS_MAX).document();
+/// Writes the files of the result folder. `path_of` gets the name of each.
+///
+/// # Errors
+/// If `path_of` fails, or a file cannot be written.
+pub fn write_logs_files(
+    logs: &Logs,
+    mut path_of: impl FnMut(&str) -> Result<PathBuf, RunError>,
+) -> Result<(), RunError> {
+    let mut names = Vec::new();
+    let mut add = |name: &str| {
+        names.push(name.to_owned());
+        path_of(name)
+    };
+    write_logs_tables(logs, &mut add)?;
+
+    let mut timeline = None;
     if let Some(figure) = observed(logs) {
         let (name, svg) = figure.svg_file();
-        files.push((name, svg.into_bytes()));
-        let blocks = [Block::from(&figure)];
-        page.sections
-            .insert(0, Section::new("timeline", "Timeline", blocks));
+        AtomicFile::write(&add(&name)?, svg.as_bytes())?;
+        timeline = Some(Section::new("timeline", "Timeline", [Block::from(&figure)]));
     }
 
-    page.link_files(files.iter().map(|(name, _)| name));
-    files.push((
-        isrlab_runner::folder::REPORT_FILE.to_owned(),
-        page.page().into_bytes(),
-    ));
-    files
+    let mut page = View::new(logs, PAGE_ROWS_MAX).document();
+    page.sections.splice(..0, timeline);
+    page.link_files(&names);
+    AtomicFile::write(&path_of(REPORT_FILE)?, page.page().as_bytes())
 }
 
 /// Builds the document for the terminal or for the HTML page, which differ in the length of their tables.
@@ -78,7 +94,6 @@ impl<'a> View<'a> {
             scope: self.scope(),
             summary: chain!([self.headline()], self.remarks()).collect(),
             sections: self.sections(),
-            data: self.json(),
             ..Document::default()
         }
     }

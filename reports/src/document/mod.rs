@@ -26,7 +26,7 @@ mod verdict;
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::{Outcome, quoted};
-pub use logs::{logs, logs_files};
+pub use logs::{logs, write_logs_files};
 use maud::{Markup, html};
 pub use runs::{replay, replay_command, reproduction, search, sweep, worst};
 use serde_json::Value;

@@ -4,10 +4,11 @@
 //! So changes have their serialised form, in which an unknown field is null.
 
 use isrlab_logs::{
-    LoggedElection, LoggedIsrChange, Logs, MembershipChange, NO_LEADER, Name, Partition,
+    LoggedBrokerChange, LoggedElection, LoggedIsrChange, LoggedTruncation, Logs, MembershipChange,
+    NO_LEADER, Name, Partition,
 };
 use isrlab_sim::event::IsrChangeKind;
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 use serde_json::{Value, json};
 
 use super::partition::PartitionHistory;
@@ -31,50 +32,63 @@ pub(crate) struct ObservedChange<'a> {
     pub fields: Value,
 }
 
+/// An entry in one of the lists of [`Logs`].
+#[derive(Clone, Copy)]
+enum Logged<'a> {
+    Isr(&'a LoggedIsrChange),
+    Election(&'a LoggedElection),
+    Truncation(&'a LoggedTruncation),
+    Broker(&'a LoggedBrokerChange),
+}
+
+impl Logged<'_> {
+    fn at_ns(self, logs: &Logs) -> Option<u64> {
+        let time_ms = match self {
+            Logged::Isr(change) => change.time_ms,
+            Logged::Election(election) => election.time_ms,
+            Logged::Truncation(truncation) => truncation.time_ms,
+            Logged::Broker(change) => change.time_ms,
+        };
+        since_start(logs, time_ms?)
+    }
+}
+
 /// Returns all changes that the logs show, in order of time.
-pub(crate) fn changes(logs: &Logs) -> Vec<ObservedChange<'_>> {
+pub(crate) fn changes(logs: &Logs) -> impl Iterator<Item = ObservedChange<'_>> {
     let history = &logs.history;
-    let mut changes = Vec::new();
-    let name = |index: usize| Some(&history.partitions[index].name);
-    let mut add = |at: Option<i64>, partition, event, fields| {
-        changes.push(ObservedChange {
-            at_ns: at.and_then(|ms| since_start(logs, ms)),
+    let entries = chain!(
+        history.changes.iter().map(Logged::Isr),
+        history.elections.iter().map(Logged::Election),
+        logs.truncations.iter().map(Logged::Truncation),
+        history.brokers.iter().map(Logged::Broker),
+    );
+
+    // A serialised change is many times as large as its entry, so each is made only when it is needed.
+    let entries = entries.sorted_by_key(|entry| entry.at_ns(logs));
+    entries.flat_map(move |entry| {
+        let name = |index: usize| Some(&history.partitions[index].name);
+        let (partition, event, parts) = match entry {
+            Logged::Isr(change) => (name(change.partition), "isr", isr_fields(change)),
+            Logged::Election(election) => {
+                let fields = election_fields(election);
+                (name(election.partition), "election", vec![fields])
+            }
+            Logged::Truncation(truncation) => {
+                let fields = json!(truncation);
+                (Some(&truncation.partition), "truncation", vec![fields])
+            }
+            Logged::Broker(change) => {
+                let fields = json!({ "broker": change.broker, "kind": change.kind });
+                (None, "broker", vec![fields])
+            }
+        };
+        parts.into_iter().map(move |fields| ObservedChange {
+            at_ns: entry.at_ns(logs),
             partition,
             event,
             fields,
-        });
-    };
-
-    for change in &history.changes {
-        for fields in isr_fields(change) {
-            add(change.time_ms, name(change.partition), "isr", fields);
-        }
-    }
-    for election in &history.elections {
-        let fields = election_fields(election);
-        add(
-            election.time_ms,
-            name(election.partition),
-            "election",
-            fields,
-        );
-    }
-    for truncation in &logs.truncations {
-        let partition = Some(&truncation.partition);
-        add(
-            truncation.time_ms,
-            partition,
-            "truncation",
-            json!(truncation),
-        );
-    }
-    for change in &history.brokers {
-        let fields = json!({ "broker": change.broker, "kind": change.kind });
-        add(change.time_ms, None, "broker", fields);
-    }
-
-    changes.sort_by_key(|change| change.at_ns);
-    changes
+        })
+    })
 }
 
 fn change_kind(direction: MembershipChange) -> IsrChangeKind {

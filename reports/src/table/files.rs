@@ -14,7 +14,6 @@ use std::fs::File;
 use std::io::{self, BufReader, Seek, Write};
 use std::path::{Path, PathBuf};
 
-use isrlab_logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
 use isrlab_runner::{
     Cell, CellResult, CheckId, Parts, PlanResults, RunError, RunRecord, Statistic,
@@ -26,16 +25,15 @@ use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::events::EventRow;
-use super::format::{ColumnDefinition, Digits, MillisCell, Place, TableDefinition, writer};
+use super::format::{ColumnDefinition, Digits, TableDefinition, writer};
 use super::plan::{Identity, RowScope, identity_columns, omitted_columns};
 use super::results::{
     CellRow, CheckRow, DifferenceRow, EffectRow, FormulaRow, MapRow, ProducerRow, SeedValues,
     SummaryRow,
 };
-use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
+use super::run::{Rows, tables, write_end, write_event};
 use crate::grid::{Estimate, Grid, Region};
-use crate::run_log::{RunDetails, observed};
+use crate::run_log::RunDetails;
 
 /// A CSV file that is being written. It keeps its path for error messages.
 pub(super) struct CsvFile {
@@ -48,7 +46,7 @@ fn write_error(path: &Path, source: io::Error) -> RunError {
 }
 
 impl CsvFile {
-    fn create(path: PathBuf) -> Result<Self, RunError> {
+    pub(super) fn create(path: PathBuf) -> Result<Self, RunError> {
         Ok(CsvFile {
             writer: writer(AtomicFile::create(&path)?),
             path,
@@ -565,48 +563,4 @@ fn map_values(grid: &Grid<'_>, cell: &CellResult, metrics: &[Statistic]) -> Vec<
         values.push(Estimate::of(cell, metric).value.map(Digits));
     }
     values
-}
-
-/// The tables of `isrlab logs`, which are written to memory.
-struct LogRows {
-    /// The name and the writer of each table.
-    tables: [(String, csv::Writer<Vec<u8>>); 2],
-}
-
-/// The fields `scenario`, `profile` and `seed` of a row from real logs.
-const LOG_IDENTITY: [&str; 3] = ["logs", "observed", ""];
-const IN_MEMORY: &str = "a row fits its table, and writing to memory cannot fail";
-
-impl Rows for LogRows {
-    fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
-        let table = Row::schema_name();
-        if let Some((_, csv)) = self.tables.iter_mut().find(|(name, _)| *name == table) {
-            csv.serialize((LOG_IDENTITY, row)).expect(IN_MEMORY);
-        }
-        Ok(())
-    }
-}
-
-/// Returns the name and content of each CSV file of `isrlab logs`. Times count from the first line of the logs.
-pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
-    let identity = identity_columns(None, RowScope::Run);
-    let tables = [TableDefinition::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
-        let mut csv = writer(Vec::new());
-        csv.serialize(table.header(&identity)).expect(IN_MEMORY);
-        (table.name, csv)
-    });
-
-    let mut rows = LogRows { tables };
-    for change in observed::changes(logs) {
-        let place = change.partition.map(|partition| Place {
-            topic: &partition.topic,
-            partition: partition.number as usize,
-        });
-        let at = change.at_ns.map(MillisCell);
-        write_change(&mut rows, at, place, change.event, &change.fields).expect(IN_MEMORY);
-    }
-
-    rows.tables
-        .map(|(name, csv)| (name + ".csv", csv.into_inner().expect(IN_MEMORY)))
-        .into()
 }

@@ -9,6 +9,7 @@ pub(crate) mod compare;
 mod events;
 mod files;
 pub(crate) mod format;
+mod logs;
 mod plan;
 mod reference;
 mod results;
@@ -16,9 +17,8 @@ mod run;
 mod thresholds;
 mod worst;
 
-pub use files::{
-    EventFiles, RunTables, logs_tables, write_checks, write_differences, write_effects, write_map,
-};
+pub use files::{EventFiles, RunTables, write_checks, write_differences, write_effects, write_map};
+pub use logs::write_logs_tables;
 pub use plan::Identity;
 pub use reference::output_reference;
 pub use thresholds::write_thresholds;

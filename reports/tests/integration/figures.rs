@@ -456,10 +456,8 @@ fn the_differences_in_table_text_and_figure_are_paired() {
 #[test]
 fn the_lanes_of_logs_equal_their_table() {
     let logs = isrlab_logs::Logs::read(&["tests/logs/recorded.log.gz".into()]).unwrap();
-    let files: BTreeMap<_, _> = isrlab_reports::document::logs_files(&logs)
-        .into_iter()
-        .collect();
-    let table: Vec<Record> = csv::Reader::from_reader(&files["isr_changes.csv"][..])
+    let csv = crate::logs::written(&logs, "isr_changes.csv");
+    let table: Vec<Record> = csv::Reader::from_reader(csv.as_bytes())
         .deserialize()
         .try_collect()
         .unwrap();

@@ -17,6 +17,13 @@ pub(crate) fn read_bytes(bytes: &[u8]) -> Logs {
     Logs::read(&[file]).unwrap()
 }
 
+/// Returns the content of one file of `--out`.
+pub(crate) fn written(logs: &Logs, file: &str) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    document::write_logs_files(logs, |name| Ok(folder.path().join(name))).unwrap();
+    std::fs::read_to_string(folder.path().join(file)).unwrap()
+}
+
 /// Reads lines that are one second apart.
 fn read_lines(lines: &[&str]) -> Logs {
     let dated = |(second, line)| format!("[2025-03-04 10:00:{second:02},000] {line}");
@@ -97,9 +104,7 @@ fn an_implied_removal_has_no_interval_and_is_marked() {
     let logs = read_lines(&[shrink, expand, shrink, expand, expand]);
     assert_shows(&logs, &["left the ISR of t-0 3 times. "]);
 
-    let mut files = document::logs_files(&logs).into_iter();
-    let (_, table) = files.find(|(name, _)| name == "isr_changes.csv").unwrap();
-    let table = String::from_utf8(table).unwrap();
+    let table = written(&logs, "isr_changes.csv");
     assert_eq!(table.matches(",implied").count(), 1, "{table}");
 }
 
@@ -383,9 +388,8 @@ fn leader_changes_are_found_in_the_lines_of_one_node() {
         ])),
         "1>? ?>1"
     );
-    let tables = document::logs_files(&read_lines(&[&role("Leader", 5), &role("Follower", 6)]));
-    let (_, csv) = tables.iter().find(|table| table.0 == "events.csv").unwrap();
-    let csv = String::from_utf8_lossy(csv);
+    let logs = read_lines(&[&role("Leader", 5), &role("Follower", 6)]);
+    let csv = written(&logs, "events.csv");
     assert!(csv.contains(",election,t,0,") && csv.contains(",1,,6,"));
     assert!(csv.contains(",new-leader-unknown,"));
     let late = "INFO UNCLEAN partition change for t-0 with topic ID a: leader: 3 -> 1, leaderEpoch: 0 -> 1, partitionEpoch: 3 -> 4";

@@ -6,6 +6,7 @@ mod allocator;
 #[path = "../integration/common.rs"]
 mod common;
 mod inputs;
+mod logs;
 mod sweep;
 mod trace;
 
