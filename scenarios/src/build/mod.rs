@@ -16,7 +16,7 @@
 //! | --- | --- | --- |
 //! | `new` | `brokers`, `sweep`, a provisional `sample_every` | only the file |
 //! | `add_topics_and_clients` | `topics` | `brokers` |
-//! | | `producers` | `brokers`, `topics` |
+//! | | `producers`, `recorded_records_max` | `brokers`, `topics` |
 //! | | `lag`, the mirrors' `producers` | `brokers`, `topics`, `producers`, `sample_every` |
 //! | `faults::build` | `faults` | `brokers`, `topics`, `producers`, `lag` |
 //! | `add_rules_and_invariants` | `rules`, `lag.own_formulas`, `invariants` | `faults` |
@@ -105,6 +105,8 @@ pub(crate) struct Blueprint {
     /// Those of the file. A table with `count = N` adds N producers (clones). The client settings depend on the
     /// profile, and are set later.
     producers: Vec<ProducerSpec>,
+    /// For each `[[producer]]` table, the most records of an arrival, if its recorded arrivals give that number.
+    recorded_records_max: Vec<Option<u32>>,
     pub faults: Vec<FaultSpec>,
     /// The mirrors and share groups.
     pub lag: LagSpec,
@@ -138,6 +140,7 @@ impl Blueprint {
             expectations: vec![],
             topics: vec![],
             producers: vec![],
+            recorded_records_max: vec![],
             faults: vec![],
             lag: LagSpec::default(),
         };
@@ -155,6 +158,9 @@ impl Blueprint {
     fn add_topics_and_clients(&mut self, inputs: &mut InputFiles) -> Result<(), Problem> {
         self.topics = topics::build(self)?;
         self.producers = clients::producers(self, inputs)?;
+        let tables = self.file.producers.iter();
+        let maxima = tables.map(|table| inputs.records_max(table.arrivals.as_ref()?));
+        self.recorded_records_max = maxima.collect();
         self.lag = lag::build(self)?;
         Ok(())
     }

@@ -209,13 +209,8 @@ fn batches_of(producer: &ProducerSpec, records: u32) -> u32 {
 
 /// Refuses a send that fills too many batches.
 fn check_send_sizes(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Problem> {
-    for ((_, at), producer) in producer_tables(blueprint, spec) {
-        let recorded = match &producer.arrivals {
-            Arrivals::Recorded { arrivals } => {
-                arrivals.iter().filter_map(|send| send.records).max()
-            }
-            _ => None,
-        };
+    let tables = producer_tables(blueprint, spec).zip(&blueprint.recorded_records_max);
+    for (((_, at), producer), &recorded) in tables {
         let key = recorded.map_or("records", |_| "arrivals");
         let records = recorded.unwrap_or(producer.records_per_arrival);
 

@@ -831,7 +831,9 @@ impl Arrivals {
     /// Returns about how many arrivals there are up to `end`. A ramp counts with its highest rate.
     pub fn count_until(&self, end: SimTime) -> f64 {
         let (until, per_second) = match *self {
-            Arrivals::Recorded { ref arrivals } => return arrivals.len() as f64,
+            Arrivals::Recorded { ref arrivals } => {
+                return arrivals.partition_point(|arrival| arrival.at <= end) as f64;
+            }
             Arrivals::OnOff {
                 on,
                 off,
