@@ -4,12 +4,14 @@
 //! the method and the path of a request. The proxy also puts the results of our own search on the page.
 
 use std::io::{self, Read, Write};
+use std::iter::zip;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{ExplorerModel, Limits, Report, Verdict};
 use isrlab_models::check::{ModelCell, ModelCheckResults};
 use isrlab_runner::{ExitCode, RunError};
+use itertools::Itertools;
 use serde_json::{Value, json};
 use stateright::Model;
 
@@ -32,6 +34,15 @@ const BODY_BYTES_MAX: usize = 0;
 /// The default of `--timeout`. A model that is too large to search can still be explored by hand.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Replaces the page's function of the same name, which calls every state safe that is not on the one counterexample
+/// that it knows. [`Page::add_results`] supplies its first argument.
+const PROPERTY_FOR_STATE_JS: &str = "
+function getPropertyForState([expectation, name, counterexample, isViolated], path) {
+    if (isViolated) return {expectation, name, icon: '⚠️', summary: 'Violated: '};
+    const leadsToCounterexample = `/${counterexample}`.startsWith(`${path}/`);
+    return {expectation, name, icon: leadsToCounterexample ? '⬇️' : '✅', summary: 'Holds here: '};
+}";
+
 /// Searches until it has a counterexample. Then serves that model, until the process ends.
 pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
@@ -50,7 +61,7 @@ pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
 
     let report = explored_report(&results, cell, request.check.limits);
     let model = cell.checker.explorer_model();
-    let page = Page::new(cell, &report, &model);
+    let page = Page::new(cell, &report, model.clone());
     let opening = describe_opening(&page, &results, cell);
 
     // stateright binds its port itself, so only find a free one.
@@ -124,10 +135,13 @@ struct Page {
     status: Value,
     /// The path at which the page opens, such as `0/2/1`. Without one it opens at `0`, the first initial state.
     counterexample: Option<String>,
+    model: ExplorerModel,
+    /// The name and the counterexample of each property of `model`.
+    properties: Vec<(String, Option<String>)>,
 }
 
 impl Page {
-    fn new(cell: &ModelCell, report: &Report, model: &ExplorerModel) -> Self {
+    fn new(cell: &ModelCell, report: &Report, model: ExplorerModel) -> Self {
         let counterexample_path = |name: &str| {
             let indices = model.path(report.property(name)?.counterexample.as_ref()?)?;
             Some(
@@ -157,10 +171,39 @@ impl Page {
             "max_depth": "unknown",
             "properties": properties,
         });
+
+        // A model with a single property has that of the cell, perhaps under a placeholder.
+        let names = match &cell.checker.properties[..] {
+            [_] => vec![&*cell.property],
+            all => all.iter().map(|property| property.name).collect(),
+        };
+        let with_path = |name: &str| (name.to_owned(), counterexample_path(name));
         Page {
             status,
             counterexample: counterexample_path(&cell.property),
+            properties: names.into_iter().map(with_path).collect(),
+            model,
         }
+    }
+
+    /// Adds the result of each property to the `steps` that can follow a `path` such as `/0/2/1`.
+    fn add_results(&self, path: &str, steps: &mut [Value]) -> io::Result<()> {
+        let indices = path.split('/').filter(|index| !index.is_empty());
+        let indices: Vec<_> = indices
+            .map(str::parse)
+            .try_collect()
+            .map_err(io::Error::other)?;
+        let results = self.model.evaluate_next(&indices);
+
+        for (step, results) in zip(steps, results.ok_or(io::ErrorKind::NotFound)?) {
+            let properties = self.properties.iter().enumerate();
+            step["properties"] = properties
+                .map(|(index, (name, path))| {
+                    json!(["Always", name, path, results.is_violated(index)])
+                })
+                .collect();
+        }
+        Ok(())
     }
 
     /// Adapts the body of stateright's successful response to a request for `path`.
@@ -170,14 +213,14 @@ impl Page {
             // The only button starts stateright's own search.
             "/app.css" => body + "\nbutton { display: none; }",
             "/app.js" => format!(
-                "if (!location.hash) history.replaceState(null, '', '#/steps/{}');\n{}",
+                "if (!location.hash) history.replaceState(null, '', '#/steps/{}');\n{}{PROPERTY_FOR_STATE_JS}",
                 self.counterexample.as_deref().unwrap_or("0"),
                 body.replace("Pre-init", "(choose an initial state)")
             ),
-            _ if path.starts_with("/.states") => {
+            _ if let Some(indices) = path.strip_prefix("/.states") => {
                 let mut steps: Vec<Value> = serde_json::from_str(&body)?;
+                self.add_results(indices, &mut steps)?;
                 for (number, step) in (1..).zip(&mut steps) {
-                    step["properties"] = self.status["properties"].clone();
                     if step["action"].is_null() {
                         step["action"] = format!("the run starts in initial state {number}").into();
                     }

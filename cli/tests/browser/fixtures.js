@@ -23,7 +23,7 @@ export const VIEWS = [DESKTOP, DESKTOP_DARK, PHONE, PHONE_DARK];
 export const envPath = (name) =>
   process.env[name] && path.resolve(process.env.INIT_CWD ?? "", process.env[name]);
 
-const PROGRAM =
+export const PROGRAM =
   envPath("ISRLAB") || fileURLToPath(new URL("../../../target/debug/isrlab", import.meta.url));
 
 const words = (text) => text.split(" ").filter(Boolean);

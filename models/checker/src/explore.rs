@@ -14,7 +14,7 @@ use stateright::{Expectation, Model, Property};
 
 use crate::property::{StatePredicate, conditions};
 use crate::trace::Trace;
-use crate::{Describe, retrace};
+use crate::{Describe, PropertyResults, retrace};
 
 /// A model whose states are numbers. It erases the types, so stateright's server is compiled only
 /// once.
@@ -24,6 +24,8 @@ trait Numbered: Send + Sync {
     fn steps(&self, state: usize) -> Vec<(String, usize)>;
     /// Returns the state's variables, one `name = value` per line.
     fn text(&self, state: usize) -> String;
+    /// See [`Describe::evaluate`].
+    fn evaluate(&self, state: usize) -> PropertyResults;
     /// See [`ExplorerModel::path`].
     fn path(&self, trace: &Trace) -> Option<Vec<usize>>;
     /// Returns the kind and the name of each property.
@@ -86,6 +88,10 @@ impl<M: Describe> Numbered for StateTable<M> {
             .join("\n")
     }
 
+    fn evaluate(&self, state: usize) -> PropertyResults {
+        self.model.evaluate(&self.state(state))
+    }
+
     fn path(&self, trace: &Trace) -> Option<Vec<usize>> {
         let mut path = retrace(&self.model, trace)?
             .into_iter()
@@ -137,6 +143,7 @@ impl fmt::Debug for Labeled {
 }
 
 /// A model for [`stateright::CheckerBuilder::serve`]. It shows the labels and variables of [`Describe`].
+#[derive(Clone)]
 pub struct ExplorerModel {
     model: Arc<dyn Numbered>,
 }
@@ -157,6 +164,22 @@ impl ExplorerModel {
     /// `None` if the counterexample is not from this model.
     pub fn path(&self, trace: &Trace) -> Option<Vec<usize>> {
         self.model.path(trace)
+    }
+
+    /// Evaluates the properties in each state that can follow a [path](Self::path), in the order of the actions.
+    /// The initial states follow the empty path. `None` if the model has no such path.
+    pub fn evaluate_next(&self, path: &[usize]) -> Option<Vec<PropertyResults>> {
+        let mut states = self.model.init_states();
+        for &index in path {
+            let steps = self.model.steps(*states.get(index)?);
+            states = steps.into_iter().map(|(_, next)| next).collect();
+        }
+        Some(
+            states
+                .iter()
+                .map(|&state| self.model.evaluate(state))
+                .collect(),
+        )
     }
 
     fn describe(&self, state: usize) -> Labeled {
