@@ -16,7 +16,7 @@ use textwrap::Options;
 
 pub use super::counterexample::{Detail, counterexample_text};
 use super::counterexample::{Folding, diagram};
-use super::property_table::{PropertyTable, mark};
+use super::property_table::{NOT_JUDGED, PropertyTable, mark};
 use super::text::{WIDTH, wrap, wrapped_lines};
 use super::{Block, Document, Headline, Item, Mark, Section, TableBuilder, TableCell, non_empty};
 use crate::group::grouped;
@@ -215,10 +215,10 @@ fn verdict(results: &ModelCheckResults, checks: &[CheckTotal]) -> Headline {
     };
 
     // Only a survey can pass with a guarantee's ✗.
-    let has_known_violations = results.matrix.iter().any(|cell| {
-        let is_judged = results.judged.contains(&cell.property);
-        is_judged && cell.kind == PropertyKind::Guarantee && mark(results, cell) == Mark::Failed
-    });
+    let has_known_violations = results
+        .matrix
+        .iter()
+        .any(|cell| cell.kind == PropertyKind::Guarantee && mark(results, cell) == Mark::Failed);
     let mut verdict = Headline::new(outcome, "");
     if outcome.is_failure() {
         verdict = Headline::new(
@@ -520,6 +520,9 @@ fn result_table(results: &ModelCheckResults, view: &CheckView) -> Block {
         .text("property", |cell| cell.property.to_owned())
         .text("result", |cell| {
             let mut text = describe(cell);
+            if !results.judged.contains(&cell.property) {
+                text = format!("{NOT_JUDGED} ({text})");
+            }
             if let Some(reason) = cell.excuse {
                 text += &format!("; known violation: {reason}");
             }

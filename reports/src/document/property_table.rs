@@ -34,6 +34,8 @@ const LIST_WIDTH: usize = 24;
 /// A larger group of profiles without a violation is counted, not listed.
 const PASSING_PROFILES_MAX: usize = 12;
 const NOT_APPLICABLE: &str = "–";
+/// Stands for the result of a property if `--property` names others.
+pub(super) const NOT_JUDGED: &str = "not judged";
 const GAP: &str = "  ";
 /// The heading of each kind of property, in the order of the table.
 const HEADINGS: [(&str, PropertyKind); 3] = [
@@ -96,6 +98,7 @@ struct Entry {
 /// Returns the symbol for the result of one property in one model.
 pub(crate) fn mark(results: &ModelCheckResults, cell: &ModelCell) -> Mark {
     match cell.verdict {
+        _ if !results.judged.contains(&cell.property) => Mark::Unmarked,
         Verdict::Holds => Mark::Ok,
         Verdict::Violated if results.is_warning(cell) => Mark::Warning,
         Verdict::Violated => Mark::Failed,
@@ -119,6 +122,7 @@ impl Entry {
         };
 
         let (mark, text) = match result.cell {
+            _ if !results.judged.contains(&sentence.property) => (Mark::Unmarked, NOT_JUDGED),
             Some(cell) if result.verdict != Verdict::NotTested => {
                 (mark(results, &results.matrix[cell]), &*result.detail)
             }
@@ -144,11 +148,11 @@ impl Entry {
     fn lines(&self, width: usize) -> Vec<String> {
         let options = Options::new(width).break_words(false);
         match self.mark {
+            None | Some(Mark::Unmarked) => wrapped_lines(&self.text, options),
             Some(mark) => {
                 let text = format!("{}\u{a0}{}", mark.symbol(), self.text);
                 wrapped_lines(text.trim_end(), options)
             }
-            None => wrapped_lines(&self.text, options),
         }
     }
 }
@@ -282,7 +286,9 @@ impl Dimensions<'_> {
         let mut lines = Vec::new();
         for (_, group) in grouped(profiles.map(|profile| (texts(profile), profile))) {
             let mut entries = self.entries(sentence, group[0]);
-            let passes = entries.iter().all(|entry| entry.mark == Some(Mark::Ok));
+            let passes = entries
+                .iter()
+                .all(|entry| matches!(entry.mark, Some(Mark::Ok | Mark::Unmarked)));
             let names = if group == self.profiles {
                 "all".to_owned()
             } else if group.len() > PASSING_PROFILES_MAX && passes {

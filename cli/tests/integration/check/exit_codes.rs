@@ -101,6 +101,10 @@ fn only_the_named_and_the_required_properties_are_judged() {
     let lab = Lab::new();
     run_in(&lab, line).code(0).out_lacks("reaches-zero");
     assert!(!lab.read("j.xml").contains("reaches-zero"));
+    run_in(&lab, &format!("{line} --verbose"))
+        .code(0)
+        .out_has("not judged")
+        .out_lacks("✗");
 
     let json = lab
         .run_line(&format!(
