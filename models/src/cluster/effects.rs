@@ -17,6 +17,7 @@ use isrlab_protocol::properties::partition::RecordId;
 use isrlab_protocol::properties::{Property, PropertySet};
 use isrlab_protocol::time::{SimDuration, SimTime};
 use isrlab_protocol::{Offset, ProduceError, TimeMs};
+use smallvec::SmallVec;
 
 use super::choices::Choices;
 use super::shared::Shared;
@@ -45,6 +46,9 @@ pub(crate) enum HandlerEffect {
     WroteZooKeeper,
 }
 
+/// The effects of one call. Most calls need no allocation for them.
+pub(crate) type HandlerEffects = SmallVec<[HandlerEffect; 3]>;
+
 /// The world as one call of a handler sees it.
 pub(crate) struct Recorder<'a> {
     config: &'a Config,
@@ -54,7 +58,7 @@ pub(crate) struct Recorder<'a> {
     races: &'a mut Choices,
     /// A copy of the controller, if the broker writes its ISRs there.
     pub zookeeper: Option<ControllerNode>,
-    pub effects: Vec<HandlerEffect>,
+    pub effects: HandlerEffects,
     /// The timers that fire within the same step. The search chooses when the others do.
     pub due: VecDeque<(Generation, BrokerTimer)>,
 }
@@ -70,7 +74,7 @@ impl<'a> Recorder<'a> {
             node,
             races,
             zookeeper: None,
-            effects: Vec::new(),
+            effects: HandlerEffects::new(),
             due: VecDeque::new(),
         }
     }

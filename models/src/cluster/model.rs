@@ -249,18 +249,22 @@ impl ClusterModel {
         choices: &mut Choices,
         detail: StepDetail<'_>,
     ) -> Option<Action> {
-        let run = StepInProgress {
+        let mut next = state.for_step();
+        let mut run = StepInProgress {
             handlers: &self.handlers,
             guarantees: &self.guarantees,
             momentary_bits: self.momentary_bits,
             late: &self.bounds.late,
-            state: state.clone(),
+            state: &mut next,
+            needs_check: false,
             checked: PropertySet::default(),
             choices,
             detail,
             urgent: Default::default(),
         };
-        let (next, checked) = run.take(step)?;
+        run.take(step)?;
+        let checked = run.checked;
+        drop(run);
         Some(Action {
             step,
             choices: choices.rewound(),

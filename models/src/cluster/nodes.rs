@@ -9,7 +9,7 @@
 
 use std::cell::RefCell;
 use std::hash::{Hash, Hasher};
-use std::rc::Rc;
+use std::ops::Range;
 
 use ahash::HashMap;
 use isrlab_protocol::client::{Leader, RequestKind, VersionedLeaders};
@@ -30,7 +30,7 @@ use smallvec::SmallVec;
 
 use super::bounds::{BROKERS_MAX, Bounds};
 use super::choices::Choices;
-use super::effects::{HandlerEffect, NOW, Recorder};
+use super::effects::{HandlerEffect, HandlerEffects, NOW, Recorder};
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint, free_unused};
 use super::step::{ClusterStep, FIRST_PRODUCER_LINK, Lane, brokers_of};
 
@@ -40,8 +40,51 @@ const PARTITION: PartitionIndex = PartitionIndex(0);
 pub(crate) const REPLICA: ReplicaIndex = ReplicaIndex(0);
 
 thread_local! {
-    /// The outcomes of each call, by the fingerprint of all that it can read.
-    static OUTCOMES: RefCell<HashMap<u64, Rc<[HandlerOutput]>>> = RefCell::default();
+    static CALLS: RefCell<CallCache> = RefCell::default();
+}
+
+/// The results of the calls that one thread has made.
+#[derive(Default)]
+pub(crate) struct CallCache {
+    /// The outcomes of all calls, oldest first. A search often repeats calls in the same order.
+    outcomes: Vec<HandlerOutput>,
+    /// The part of `outcomes` for each call, by the fingerprint of all that it can read.
+    ranges: HashMap<u64, Range<u32>>,
+}
+
+impl CallCache {
+    /// Lends this thread's cache to `work`, which must not ask for it again.
+    pub(crate) fn with<R>(work: impl FnOnce(&mut CallCache) -> R) -> R {
+        CALLS.with_borrow_mut(work)
+    }
+
+    /// Returns an outcome for each distinct result of the handler's races; none if it refuses a command.
+    #[inline]
+    pub(crate) fn call(
+        &mut self,
+        handlers: &Handlers,
+        nodes: &Nodes,
+        input: &HandlerInput,
+    ) -> &[HandlerOutput] {
+        let key = handlers.key_of(nodes, input);
+        let known = self.ranges.get(&key).cloned();
+        let range = known.unwrap_or_else(|| self.insert(key, handlers.call(nodes, input)));
+        &self.outcomes[range.start as usize..range.end as usize]
+    }
+
+    fn insert(&mut self, key: u64, outcomes: Vec<HandlerOutput>) -> Range<u32> {
+        if self.ranges.len() >= CACHE_ENTRIES_MAX {
+            self.ranges.clear();
+            self.outcomes.clear();
+            free_unused();
+        }
+
+        let start = self.outcomes.len() as u32;
+        self.outcomes.extend(outcomes);
+        let range = start..self.outcomes.len() as u32;
+        self.ranges.insert(key, range.clone());
+        range
+    }
 }
 
 /// The stints of all logs. Every record has one byte and no sequence number.
@@ -152,7 +195,34 @@ struct ChangedBroker {
 pub(crate) struct HandlerOutput {
     broker: Option<ChangedBroker>,
     controller: Option<Shared<ControllerNode>>,
-    pub effects: Vec<HandlerEffect>,
+    /// Whether the call has changed [`Nodes::view`] or [`Nodes::partition`]. Most calls change neither.
+    pub changes_view: bool,
+    pub effects: HandlerEffects,
+}
+
+impl HandlerOutput {
+    fn new(
+        before: &Nodes,
+        broker: Option<ChangedBroker>,
+        controller: Option<Shared<ControllerNode>>,
+        effects: HandlerEffects,
+    ) -> Self {
+        let changes_replica = broker
+            .as_ref()
+            .is_some_and(|ChangedBroker { id, broker, logs }| {
+                *logs != before.logs
+                    || broker.view(REPLICA) != before.brokers[id.index()].view(REPLICA)
+            });
+        let changes_partition = controller.as_ref().is_some_and(|controller| {
+            controller.state().partition(PARTITION) != Some(before.partition())
+        });
+        HandlerOutput {
+            broker,
+            controller,
+            changes_view: changes_replica || changes_partition,
+            effects,
+        }
+    }
 }
 
 /// Runs the nodes' code under one configuration.
@@ -250,34 +320,29 @@ impl Handlers {
         }
     }
 
-    /// Returns an outcome for each distinct result of the handler's races; none if it refuses a command.
-    pub(crate) fn call(&self, nodes: &Nodes, input: &HandlerInput) -> Rc<[HandlerOutput]> {
-        // The key has only the nodes that the call can read, so that many states of the cluster share it.
+    /// Returns the fingerprint of a call. It has only the nodes that the call can read, so that many states share it.
+    #[inline]
+    fn key_of(&self, nodes: &Nodes, input: &HandlerInput) -> u64 {
         let node = input.node();
         let broker = node.map(|id| (&nodes.brokers[id.index()], &nodes.logs));
         let controller = (node.is_none() || self.writes_zookeeper()).then_some(&nodes.controller);
-        let key = fingerprint((self.key, self.normalises, input, broker, controller));
+        fingerprint((self.key, self.normalises, input, broker, controller))
+    }
 
-        let compute = || {
-            let mut outcomes = Vec::new();
-            Choices::for_each(|races| {
-                let recorder = Recorder::new(&self.config, node, races);
-                outcomes.extend(match node {
-                    Some(id) => Some(self.call_broker(nodes, id, input, recorder)),
-                    None => self.call_controller(nodes, input, recorder),
-                });
+    /// Runs a handler once for each way in which its races can end.
+    #[inline(never)]
+    fn call(&self, nodes: &Nodes, input: &HandlerInput) -> Vec<HandlerOutput> {
+        let node = input.node();
+        let mut outcomes = Vec::with_capacity(1);
+        Choices::for_each(|races| {
+            let recorder = Recorder::new(&self.config, node, races);
+            outcomes.extend(match node {
+                Some(id) => Some(self.call_broker(nodes, id, input, recorder)),
+                None => self.call_controller(nodes, input, recorder),
             });
-            outcomes.dedup();
-            outcomes.into()
-        };
-
-        OUTCOMES.with_borrow_mut(|cache| {
-            if cache.len() >= CACHE_ENTRIES_MAX {
-                cache.clear();
-                free_unused();
-            }
-            Rc::clone(cache.entry(key).or_insert_with(compute))
-        })
+        });
+        outcomes.dedup();
+        outcomes
     }
 
     /// Whether leaders write their ISRs to ZooKeeper. A broker's handler then changes the controller's state too.
@@ -314,15 +379,13 @@ impl Handlers {
             broker.normalise(&recorder.context(&mut arena));
         }
 
-        HandlerOutput {
-            broker: Some(ChangedBroker {
-                id,
-                broker: Shared::new(broker),
-                logs: Shared::new(Logs(arena.records)),
-            }),
-            controller: recorder.zookeeper.map(|controller| self.share(controller)),
-            effects: recorder.effects,
-        }
+        let changed = ChangedBroker {
+            id,
+            broker: Shared::new(broker),
+            logs: Shared::new(Logs(arena.records)),
+        };
+        let controller = recorder.zookeeper.map(|controller| self.share(controller));
+        HandlerOutput::new(nodes, Some(changed), controller, recorder.effects)
     }
 
     /// Runs the controller's handler. Returns `None` if the controller refuses an operator's command.
@@ -371,11 +434,13 @@ impl Handlers {
             forget_sent_metadata(&mut node, &recorder.effects);
         }
 
-        Some(HandlerOutput {
-            broker: None,
-            controller: Some(self.share(node)),
-            effects: recorder.effects,
-        })
+        let controller = Some(self.share(node));
+        Some(HandlerOutput::new(
+            nodes,
+            None,
+            controller,
+            recorder.effects,
+        ))
     }
 
     /// Normalises and interns a controller.

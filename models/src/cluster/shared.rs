@@ -15,13 +15,25 @@ use ahash::{HashMap, RandomState};
 pub(crate) const CACHE_ENTRIES_MAX: usize = 1 << 19;
 
 thread_local! {
-    /// The interned values, by fingerprint. Each search has its own threads, so its values are freed when it ends.
-    static VALUES: RefCell<HashMap<u64, Arc<dyn Any + Send + Sync>>> = RefCell::default();
+    /// The interned values. Each search has its own threads, so its values are freed when it ends.
+    static VALUES: RefCell<Values> = RefCell::default();
+}
+
+#[derive(Default)]
+struct Values {
+    /// Each value with its fingerprint, oldest first. Freeing them in this order is much faster than in hash order.
+    list: Vec<(u64, Arc<dyn Any + Send + Sync>)>,
+    /// The index in `list` of each fingerprint.
+    indices: HashMap<u64, usize>,
 }
 
 /// Frees this thread's values that no state and no cache uses.
 pub(crate) fn free_unused() {
-    VALUES.with_borrow_mut(|values| values.retain(|_, value| Arc::strong_count(value) > 1));
+    VALUES.with_borrow_mut(|Values { list, indices }| {
+        list.retain(|(_, value)| Arc::strong_count(value) > 1);
+        indices.clear();
+        indices.extend(list.iter().map(|(fingerprint, _)| *fingerprint).zip(0..));
+    });
 }
 
 /// Returns a hash that is the same throughout this process. No order or output may depend on it.
@@ -36,18 +48,19 @@ pub(crate) struct Shared<T> {
     value: Arc<T>,
 }
 
-impl<T: Clone + Hash + Any + Send + Sync> Shared<T> {
+impl<T: Hash + Any + Send + Sync> Shared<T> {
     /// Returns the stored value that equals `value`, and stores it first if there is none.
     pub(crate) fn new(value: T) -> Self {
         let fingerprint = fingerprint(&value);
-        let value = VALUES.with_borrow_mut(|values| {
-            let known = values
-                .get(&fingerprint)
-                .and_then(|stored| stored.clone().downcast().ok());
+        let value = VALUES.with_borrow_mut(|Values { list, indices }| {
+            let index = indices.entry(fingerprint).or_insert(list.len());
+            let known = list
+                .get(*index)
+                .and_then(|(_, stored)| stored.clone().downcast().ok());
             known.unwrap_or_else(|| {
-                // A clone has no spare capacity in its vectors.
-                let value = Arc::new(value.clone());
-                values.insert(fingerprint, value.clone());
+                let value = Arc::new(value);
+                *index = list.len();
+                list.push((fingerprint, value.clone()));
                 value
             })
         });

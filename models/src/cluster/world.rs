@@ -20,7 +20,7 @@ use super::choices::Choices;
 use super::effects::HandlerEffect;
 use super::lane::LaneKind;
 use super::ledger::{Ledger, LedgerRecord};
-use super::nodes::{HandlerInput, Handlers, Nodes, REPLICA, message};
+use super::nodes::{CallCache, HandlerInput, Handlers, Nodes, REPLICA, message};
 use super::shared::Shared;
 use super::step::{ClusterStep, Lane, RequestChannel};
 use crate::bit_set::{all_below, indexes};
@@ -70,7 +70,7 @@ pub(crate) struct Guarantee {
 /// The way in which the search detects that a guarantee is violated.
 #[derive(Clone, Copy)]
 pub(crate) enum ViolationTest {
-    /// This condition is true after some handler.
+    /// This condition is true after some handler. Of the state, it may read only the ledger and [`Nodes::partition`].
     Moment(fn(&State, &PartitionView<'_>) -> bool),
     /// A committed record that matches this filter is lost after some handler.
     Loss(fn(&LedgerRecord) -> bool),
@@ -109,6 +109,18 @@ impl State {
                 _ => continue,
             };
             self.violated |= u32::from(is_violated) << bit;
+        }
+    }
+
+    /// Returns a copy with room for the messages that a step usually adds.
+    pub(crate) fn for_step(&self) -> State {
+        let mut in_flight = Vec::with_capacity(self.in_flight.len() + 2);
+        in_flight.extend_from_slice(&self.in_flight);
+        State {
+            nodes: self.nodes.clone(),
+            in_flight,
+            ledger: self.ledger.clone(),
+            ..*self
         }
     }
 
@@ -179,7 +191,7 @@ pub(crate) enum Moment {
 pub(crate) enum StepDetail<'a> {
     /// The nodes and their messages, which alone decide whether a state recovers.
     Nodes,
-    /// Calls [`State::check`] after each handler.
+    /// Calls [`State::check`] after each handler that changes what it reads.
     Checks,
     /// Collects the parts of the step.
     Moments(&'a mut Vec<Moment>),
@@ -193,7 +205,9 @@ pub(crate) struct StepInProgress<'a> {
     pub momentary_bits: u32,
     /// The kinds of message that may be delayed.
     pub late: &'a [LaneKind],
-    pub state: State,
+    pub state: &'a mut State,
+    /// Whether [`State::check`] could find something new.
+    pub needs_check: bool,
     /// The properties that the nodes have checked in this step.
     pub checked: PropertySet,
     pub choices: &'a mut Choices,
@@ -204,9 +218,11 @@ pub(crate) struct StepInProgress<'a> {
 
 impl StepInProgress<'_> {
     /// Takes a step, and delivers or delays each message that follows. Returns `None` if a node
-    /// refuses the step, and otherwise the next state and the properties that the nodes have checked.
-    pub(crate) fn take(mut self, step: ClusterStep) -> Option<(State, PropertySet)> {
-        let state = &mut self.state;
+    /// refuses the step.
+    pub(crate) fn take(&mut self, step: ClusterStep) -> Option<()> {
+        // A violation can last into this step, and a fault can change what the ledger promises.
+        self.needs_check = self.state.violated != 0 || step.fault().is_some();
+        let state = &mut *self.state;
         state.violated = 0;
         state.ledger.before_step(step, &state.nodes);
         if let Some(fault) = step.fault() {
@@ -231,8 +247,7 @@ impl StepInProgress<'_> {
             return None;
         }
 
-        self.deliver_or_delay_all()?;
-        Some((self.state, self.checked))
+        self.deliver_or_delay_all()
     }
 
     /// Handles the messages that follow a step, until none is due. Returns `None` if a node refuses an input.
@@ -291,40 +306,44 @@ impl StepInProgress<'_> {
 
     /// Runs one handler, and applies one of its outcomes. Returns `None` if the node refuses the input.
     fn handle(&mut self, input: HandlerInput) -> Option<()> {
-        let outcomes = self.handlers.call(&self.state.nodes, &input);
-        let race = if outcomes.len() > 1 {
-            Some(self.choices.choose(outcomes.len()))
-        } else {
-            None
-        };
-        // A refused input has no outcome.
-        let outcome = outcomes.get(race.unwrap_or(0))?;
+        CallCache::with(|cache| {
+            let outcomes = cache.call(self.handlers, &self.state.nodes, &input);
+            let race = (outcomes.len() > 1).then(|| self.choices.choose(outcomes.len()));
+            // A refused input has no outcome.
+            let outcome = outcomes.get(race.unwrap_or(0))?;
 
-        self.state.nodes.apply(outcome);
-        for effect in &outcome.effects {
-            self.apply(effect);
-        }
+            self.state.nodes.apply(outcome);
+            self.needs_check |= outcome.changes_view;
+            for effect in &outcome.effects {
+                self.apply(effect);
+            }
 
-        if !matches!(self.detail, StepDetail::Nodes) {
-            self.state.check(self.guarantees, self.momentary_bits);
-        }
-        if let StepDetail::Moments(moments) = &mut self.detail {
-            moments.push(Moment::Handled {
-                input,
-                race,
-                effects: outcome.effects.clone(),
-                state: Box::new(self.state.clone()),
-            });
-        }
-        Some(())
+            if self.needs_check && !matches!(self.detail, StepDetail::Nodes) {
+                self.state.check(self.guarantees, self.momentary_bits);
+                self.needs_check = false;
+            }
+            if let StepDetail::Moments(moments) = &mut self.detail {
+                moments.push(Moment::Handled {
+                    input,
+                    race,
+                    effects: outcome.effects.to_vec(),
+                    state: Box::new(self.state.clone()),
+                });
+            }
+            Some(())
+        })
     }
 
     fn apply(&mut self, effect: &HandlerEffect) {
         match *effect {
             HandlerEffect::Send(lane, ref message) => self.send(lane, message.clone()),
-            HandlerEffect::Appended(id, min_isr) => self.state.ledger.append(id, min_isr),
+            HandlerEffect::Appended(id, min_isr) => {
+                self.state.ledger.append(id, min_isr);
+                self.needs_check = true;
+            }
             HandlerEffect::Acknowledged(record) => {
-                self.state.ledger.records[record].is_acknowledged = true
+                self.state.ledger.records[record].is_acknowledged = true;
+                self.needs_check = true;
             }
             HandlerEffect::Stopped(id) => self.close_connections(id),
             HandlerEffect::Halted(id) => self.state.halted.insert(id.index()),
@@ -341,7 +360,7 @@ impl StepInProgress<'_> {
     fn send(&mut self, lane: Lane, message: Shared<Message>) {
         let State {
             nodes, in_flight, ..
-        } = &mut self.state;
+        } = &mut *self.state;
 
         // A closed port refuses a connection immediately.
         let is_refused = lane

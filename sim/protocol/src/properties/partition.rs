@@ -13,7 +13,7 @@ use crate::{History, LogOffsets, Offset, ReplicaSet, ReplicaSlot, StintId};
 pub type RecordId = (StintId, Offset);
 
 /// The part of a replica that the properties read.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaView {
     /// The last stint of its log.
     pub(crate) stint: StintId,
