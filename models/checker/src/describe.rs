@@ -69,6 +69,19 @@ pub trait Describe: Searchable + Clone {
         true
     }
 
+    /// Returns this model without its *history*: the variables that only properties read. A search then also
+    /// [reports on that model](crate::Report::without_history), which saves a second search.
+    ///
+    /// That model must accept the states and actions of this one, and have a prefix of its properties.
+    fn without_history(&self) -> Option<Self> {
+        None
+    }
+
+    /// Returns the state of [`Describe::without_history`] that corresponds to `state`.
+    fn forget_history(&self, state: &Self::State) -> Self::State {
+        state.clone()
+    }
+
     /// Returns the names of the kinds of action, up to 32.
     fn action_kinds(&self) -> Vec<String>;
 

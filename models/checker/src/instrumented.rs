@@ -1,20 +1,29 @@
 //! Wraps a model for stateright's search: it adds counters and a way to stop.
 //!
-//! stateright evaluates the properties of each new state in their order. The wrapper puts a property of its own first,
-//! [`Instrumented::visit`], which evaluates the model and updates the [`Counters`]. The other properties only read that
-//! result.
+//! For each property and state, stateright hashes the name and takes a lock. So the wrapper has only two properties.
+//! [`Instrumented::visit`] evaluates the model and updates the [`Counters`]. The second is false in each state that is
+//! the first to violate some property of the model, so that stateright stores the path to it.
 
 use std::cell::Cell;
-use std::sync::atomic::Ordering::Relaxed;
+use std::hash::{Hash, Hasher};
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
+use std::time::Duration;
 
 use ahash::RandomState;
 use itertools::Itertools;
 use stateright::{Model, Property};
 
-use crate::property::{StatePredicate, conditions};
+use crate::Describe;
+use crate::history::Repetitions;
 use crate::report::SearchCounts;
-use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES};
+use crate::tally::Tally;
+
+/// The name under which stateright stores the path to a first violation.
+pub(super) const NO_FIRST_VIOLATION: &str = "no first violation";
+
+/// The pause of a thread that waits for [`Instrumented::fetch_path`].
+const WAIT_INTERVAL: Duration = Duration::from_micros(200);
 
 /// The number of hashes in [`Counters::recent`]. They must fit into the cache of one core.
 const RECENT_STATES: usize = 1 << 16;
@@ -24,15 +33,27 @@ thread_local! {
     static WORKER: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// The [`SearchCounts`] of one thread. Only that thread writes them, and another reads them for progress.
+/// A state of the model as stateright gets it.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Reached<S> {
+    pub state: S,
+    /// The hash of `state`, so that stateright need not read it again.
+    hash: u64,
+    /// The states on the path to it, the initial one included.
+    depth: u32,
+}
+
+impl<S> Hash for Reached<S> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.hash);
+    }
+}
+
+/// All that one thread records.
 #[derive(Default)]
 #[repr(align(128))] // Two threads must not write to the same cache line.
 struct Counters {
-    states: AtomicU64,
-    taken: [AtomicU64; MAX_ACTION_KINDS],
-    premises: [AtomicU64; MAX_PROPERTIES],
-    violated: [AtomicU64; MAX_PROPERTIES],
-    checks: AtomicU64,
+    tally: Tally,
     /// The properties for which the current state is the first violation, as bits.
     first_violations: AtomicU32,
     /// The hashes of states that this thread has passed to stateright, each at its remainder by the length.
@@ -57,11 +78,6 @@ impl Counters {
         entry.store(hash, Relaxed);
         earlier == hash
     }
-}
-
-/// Adds 1. With one writer, this needs no locked instruction.
-fn increment(counter: &AtomicU64) {
-    counter.store(counter.load(Relaxed) + 1, Relaxed);
 }
 
 /// The conditions on which a search stops itself. In a set of properties, bit N stands for the property at index N.
@@ -97,10 +113,9 @@ impl StopRule {
     }
 }
 
-/// Wraps a model so that each property is false only in the first state that violates it.
+/// Wraps a model, and finds the first state that violates each of its properties.
 ///
-/// stateright would otherwise overwrite the path of that violation with a later one. The first path
-/// of a breadth-first search on one thread is a shortest one.
+/// The first path of a breadth-first search on one thread is a shortest one.
 pub(super) struct Instrumented<M: Describe> {
     model: M,
     rule: StopRule,
@@ -113,11 +128,23 @@ pub(super) struct Instrumented<M: Describe> {
     /// The number of threads that have visited a state.
     workers: AtomicUsize,
     hasher: RandomState,
+    /// The properties whose path stateright has or is about to store, as bits. It keeps only one path, so the next
+    /// violation waits until [`Self::fetch_path`] has reset this to 0.
+    unfetched: AtomicU32,
+    /// Whether stateright has stored the path of the `unfetched` properties.
+    has_path: AtomicBool,
+    /// `None` if the model has no history.
+    repetitions: Option<Repetitions<M>>,
 }
 
 impl<M: Describe> Instrumented<M> {
     pub(super) fn new(model: M, rule: StopRule, threads: usize) -> Self {
         Instrumented {
+            repetitions: model
+                .without_history()
+                .map(|plain| Repetitions::new(plain, threads)),
+            unfetched: AtomicU32::new(0),
+            has_path: AtomicBool::new(false),
             model,
             rule,
             stop: AtomicBool::new(false),
@@ -130,29 +157,30 @@ impl<M: Describe> Instrumented<M> {
 
     /// Returns the number of distinct states that all threads have visited so far.
     pub(super) fn states(&self) -> u64 {
-        self.sum(|counters| &counters.states)
+        let counters = self.counters.iter();
+        counters
+            .map(|counters| counters.tally.states.load(Relaxed))
+            .sum()
     }
 
     /// Adds up the counters of all threads.
     pub(super) fn counts(&self) -> SearchCounts {
-        let checks = self
-            .counters
-            .iter()
-            .map(|counters| counters.checks.load(Relaxed));
-        SearchCounts {
-            states: self.states(),
-            taken: std::array::from_fn(|kind| self.sum(|counters| &counters.taken[kind])),
-            premises: std::array::from_fn(|index| self.sum(|counters| &counters.premises[index])),
-            violated: std::array::from_fn(|index| self.sum(|counters| &counters.violated[index])),
-            checks: checks.fold(0, |all, checks| all | checks),
-        }
+        Tally::total(self.counters.iter().map(|counters| &counters.tally))
     }
 
-    fn sum(&self, select: impl Fn(&Counters) -> &AtomicU64) -> u64 {
-        self.counters
-            .iter()
-            .map(|counters| select(counters).load(Relaxed))
-            .sum()
+    /// Returns the counts that a search of [`Describe::without_history`] would have.
+    pub(super) fn counts_without_history(&self) -> SearchCounts {
+        let subtract = |repetitions: &Repetitions<M>| repetitions.subtract_from(self.counts());
+        self.repetitions.as_ref().map(subtract).unwrap_or_default()
+    }
+
+    /// Calls `fetch` if stateright has a new path under [`NO_FIRST_VIOLATION`], with the properties that it violates
+    /// first, as bits. Call this regularly, because the search can wait for it.
+    pub(super) fn fetch_path(&self, fetch: impl FnOnce(u32)) {
+        if self.has_path.swap(false, SeqCst) {
+            fetch(self.unfetched.load(SeqCst));
+            self.unfetched.store(0, SeqCst);
+        }
     }
 
     /// Returns the counters of this thread; `None` outside the search, such as while a path is rebuilt.
@@ -162,14 +190,14 @@ impl<M: Describe> Instrumented<M> {
     }
 
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
-    fn visit(&self, state: &M::State) -> bool {
+    fn visit(&self, reached: &Reached<M::State>) -> bool {
         let counters = self.own_counters().unwrap_or_else(|| {
             let index = self.workers.fetch_add(1, Relaxed);
             WORKER.set(Some(index));
             &self.counters[index]
         });
 
-        let states = counters.states.load(Relaxed);
+        let states = counters.tally.states.load(Relaxed);
         if self.rule.applies(states, self.violated.load(Relaxed)) {
             self.stop.store(true, Relaxed);
         }
@@ -177,27 +205,34 @@ impl<M: Describe> Instrumented<M> {
         let first_violations = if self.stop.load(Relaxed) {
             0
         } else {
-            self.count_state(counters, state)
+            self.count_state(counters, reached)
         };
         counters.first_violations.store(first_violations, Relaxed);
+
+        let claim = || {
+            self.unfetched
+                .compare_exchange(0, first_violations, SeqCst, SeqCst)
+        };
+        while first_violations != 0 && claim().is_err() {
+            std::thread::sleep(WAIT_INTERVAL);
+        }
         true
     }
 
     /// Adds a state to the counters. Returns a bit for each property that this state is the first to violate.
     #[inline]
-    fn count_state(&self, counters: &Counters, state: &M::State) -> u32 {
-        increment(&counters.states);
-        let results = self.model.evaluate(state);
+    fn count_state(&self, counters: &Counters, reached: &Reached<M::State>) -> u32 {
+        let results = self.model.evaluate(&reached.state);
+        counters.tally.add_state(reached.depth, results);
 
-        // The properties above the highest set bit have nothing to count.
-        let used_bits = u32::BITS - (results.premises | results.violated).leading_zeros();
-        for index in 0..used_bits as usize {
-            if results.premise_holds(index) {
-                increment(&counters.premises[index]);
-            }
-            if results.is_violated(index) {
-                increment(&counters.violated[index]);
-            }
+        if let Some(repetitions) = &self.repetitions
+            && let Some(worker) = WORKER.get()
+        {
+            repetitions.add(
+                worker,
+                self.model.forget_history(&reached.state),
+                reached.depth,
+            );
         }
 
         // All threads read the violated properties, so only a new violation may write them.
@@ -207,66 +242,75 @@ impl<M: Describe> Instrumented<M> {
         results.violated & !self.violated.fetch_or(results.violated, Relaxed)
     }
 
-    /// Returns false only if the state that this thread has just visited is the first to violate the property at `index`.
-    fn condition(&self, index: usize, _: &M::State) -> bool {
+    /// Whether the state that this thread has just visited is the first to violate some property.
+    #[inline]
+    fn is_at_first_violation(&self) -> bool {
         self.own_counters()
-            .is_none_or(|counters| counters.first_violations.load(Relaxed) >> index & 1 == 0)
+            .is_some_and(|counters| counters.first_violations.load(Relaxed) != 0)
     }
 }
 
 impl<M: Describe> Model for Instrumented<M> {
-    type State = M::State;
+    type State = Reached<M::State>;
     type Action = M::Action;
 
-    fn init_states(&self) -> Vec<M::State> {
+    fn init_states(&self) -> Vec<Self::State> {
         // stateright visits an initial state once for each time that it is listed.
         self.model
             .init_states()
             .into_iter()
             .filter(|state| self.model.within_boundary(state))
             .unique()
+            .map(|state| Reached {
+                hash: self.hasher.hash_one(&state),
+                depth: 1,
+                state,
+            })
             .collect()
     }
 
-    fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
+    fn actions(&self, from: &Self::State, actions: &mut Vec<M::Action>) {
+        // stateright asks for the actions of a state after it has evaluated the properties.
+        if self.is_at_first_violation() {
+            self.has_path.store(true, SeqCst);
+        }
+
         // stateright ignores its own time limit on one thread. So a stopped search drains its queue instead.
         let is_draining = self.stop.load(Relaxed) && self.own_counters().is_some();
         if !is_draining {
-            self.model.actions(state, actions);
+            self.model.actions(&from.state, actions);
         }
     }
 
-    fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
+    fn next_state(&self, from: &Self::State, action: M::Action) -> Option<Self::State> {
         let kind = self.model.action_kind(&action);
         let checks = self.model.checks_in(&action);
-        let next = self
-            .model
-            .next_state(state, action)
-            .filter(|next| self.model.within_boundary(next))?;
+        let state = self.model.next_state(&from.state, action)?;
+        if !self.model.within_boundary(&state) {
+            return None;
+        }
 
-        let Some(counters) = self.own_counters() else {
-            return Some(next);
-        };
-        increment(&counters.taken[kind]);
-        let earlier_checks = counters.checks.load(Relaxed);
-        counters.checks.store(earlier_checks | checks, Relaxed);
-
-        let is_known = counters.is_repeated(self.hasher.hash_one(&next));
-        (!is_known).then_some(next)
+        let hash = self.hasher.hash_one(&state);
+        if let Some(counters) = self.own_counters() {
+            counters.tally.add_transition(kind, checks);
+            if counters.is_repeated(hash) {
+                return None;
+            }
+        }
+        Some(Reached {
+            state,
+            hash,
+            depth: from.depth + 1,
+        })
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let conditions: &[StatePredicate<Self>] = conditions!(Self::condition);
-        let first_violations = self
-            .model
-            .property_info()
-            .into_iter()
-            .enumerate()
-            .map(|(index, info)| Property::always(info.name, conditions[index]));
-        // `visit` must come first, because the others read its result. `Checker::new` reserves the empty name for it.
-        [Property::always("", Self::visit)]
-            .into_iter()
-            .chain(first_violations)
-            .collect()
+        // `visit` must come first, because the other reads its result.
+        vec![
+            Property::always("visit", Self::visit),
+            Property::always(NO_FIRST_VIOLATION, |model: &Self, _| {
+                !model.is_at_first_violation()
+            }),
+        ]
     }
 }

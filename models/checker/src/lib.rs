@@ -13,6 +13,7 @@ mod counterexample;
 mod describe;
 mod error;
 mod explore;
+mod history;
 mod instrumented;
 mod limits;
 mod memory;
@@ -20,6 +21,7 @@ mod plain;
 mod property;
 mod report;
 mod search;
+mod tally;
 pub mod trace;
 
 use itertools::Itertools;
@@ -64,7 +66,7 @@ impl Checker {
             return Err(Error::TooManyProperties(properties.len()));
         }
 
-        // The search has a property of its own, with an empty name.
+        // An empty name stands for a missing premise.
         let names = properties.iter().map(|property| property.name).chain([""]);
         if let Some(name) = names.duplicates().next() {
             return Err(Error::AmbiguousName(name));
@@ -91,6 +93,18 @@ impl Checker {
     /// Searches the model: see [`check`].
     pub fn run(&self, limits: &Limits, progress: OnProgress<'_>) -> Report {
         self.model.search(limits, progress)
+    }
+
+    /// Returns the report of a search that has visited no state, because it had no violation to look for.
+    pub fn skip(&self) -> Report {
+        let limits = Limits {
+            max_states: Some(0),
+            ..Limits::default()
+        };
+        Report {
+            stopped: Some(StopReason::Found),
+            ..self.run(&limits, &mut |_| ())
+        }
     }
 
     /// Returns the model in a form for stateright's Explorer.

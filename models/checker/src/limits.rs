@@ -28,7 +28,7 @@ pub struct Limits {
     pub until_violated: Vec<String>,
     /// The number of threads that the search may use; `None` for one. The caller may raise it during the search.
     ///
-    /// A small search uses only one, and so does a search with `max_states` or `until_violated`. With more, the hash of a
+    /// A small search uses only one, and so does a search with `max_states`. With more, the hash of a
     /// state must cover all that the model reads. [`Checker::new`](crate::Checker::new) may then list the kinds of action in any order.
     pub threads: Option<Arc<AtomicUsize>>,
     /// Whether the search stays on one thread, so that it has a [depth](crate::Report::depth). The threads of stateright

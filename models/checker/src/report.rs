@@ -13,6 +13,8 @@ use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, PropertyKind, StopReason
 pub(crate) struct SearchCounts {
     /// The distinct states that it has visited.
     pub states: u64,
+    /// The states on the longest path to any of them.
+    pub depth: u32,
     /// Transitions by action kind.
     pub taken: [u64; MAX_ACTION_KINDS],
     /// States in which the premise is true, by property.
@@ -26,16 +28,22 @@ pub(crate) struct SearchCounts {
 impl SearchCounts {
     /// Takes the larger of each pair of counts. Both searches visit a part of the same states, so this overstates nothing.
     pub(crate) fn raise_to(&mut self, other: &SearchCounts) {
-        let raise = |counts: &mut [u64], others: &[u64]| {
+        self.combine(other, u64::max);
+        self.depth = self.depth.max(other.depth);
+        self.checks |= other.checks;
+    }
+
+    /// Applies `operation` to each count of states or transitions and its counterpart in `other`.
+    pub(crate) fn combine(&mut self, other: &SearchCounts, operation: fn(u64, u64) -> u64) {
+        let apply = |counts: &mut [u64], others: &[u64]| {
             for (count, &other) in counts.iter_mut().zip(others) {
-                *count = other.max(*count);
+                *count = operation(*count, other);
             }
         };
-        self.states = self.states.max(other.states);
-        raise(&mut self.taken, &other.taken);
-        raise(&mut self.premises, &other.premises);
-        raise(&mut self.violated, &other.violated);
-        self.checks |= other.checks;
+        self.states = operation(self.states, other.states);
+        apply(&mut self.taken, &other.taken);
+        apply(&mut self.premises, &other.premises);
+        apply(&mut self.violated, &other.violated);
     }
 }
 
@@ -128,6 +136,9 @@ pub struct Report {
     pub actions: Vec<ActionCount>,
     /// The result for each property, in the order in which the model lists them.
     pub properties: Vec<PropertyReport>,
+    /// The report on [`Describe::without_history`], if the model has a history.
+    #[serde(skip)]
+    pub without_history: Option<Box<Report>>,
 }
 
 impl Report {
@@ -187,6 +198,7 @@ impl Report {
             collision_chance: (states as f64).powi(2) / 2f64.powi(64),
             actions: actions.collect(),
             properties,
+            without_history: None,
         }
     }
 
@@ -202,9 +214,14 @@ impl Report {
             .find(|property| property.name == name)
     }
 
+    /// Whether the search never took one of its [`Self::actions`], unless it stopped because it had its answer.
+    pub fn has_missed(&self, action: &ActionCount) -> bool {
+        action.taken == 0 && self.stopped != Some(StopReason::Found)
+    }
+
     /// Describes each action that was never taken and the premise of each property that was not tested.
     pub fn unexercised(&self) -> Vec<String> {
-        let actions = self.actions.iter().filter(|action| action.taken == 0);
+        let actions = self.actions.iter().filter(|action| self.has_missed(action));
         // A count of 0 proves nothing: a search may have stopped early, or decided the property without counting states.
         let properties = self
             .properties

@@ -17,11 +17,11 @@ use std::time::{Duration, Instant};
 use itertools::Itertools;
 use stateright::{Checker, Model};
 
-use crate::instrumented::{Instrumented, StopRule};
+use crate::instrumented::{Instrumented, NO_FIRST_VIOLATION, Reached, StopRule};
 use crate::limits::{Limits, StopReason};
 use crate::report::{Report, SearchCounts};
 use crate::trace::PathStep;
-use crate::{Describe, PropertyInfo, PropertyKind, counterexample, release_memory};
+use crate::{Describe, MAX_PROPERTIES, PropertyInfo, PropertyKind, counterexample, release_memory};
 
 /// The number of states that an attempt must visit before it may restart with more threads. A smaller search ends too
 /// soon for a restart to save time.
@@ -30,6 +30,10 @@ const LARGE_STATES: u64 = 20_000;
 /// The queue of unvisited states counts as growing while its length is at least this percentage of its peak so far. The
 /// tolerance is needed because the length varies a little within each level of the breadth-first search.
 const GROWING_PERCENT: u64 = 90;
+
+/// The calling thread sleeps for this fraction of the time that an attempt has taken so far. So a small search ends
+/// without delay, and a large one is rarely interrupted.
+const SLEEP_DIVISOR: u32 = 32;
 
 /// A callback that receives the number of distinct states visited so far. It runs on the thread that started the
 /// search. The number never decreases, even if the search restarts.
@@ -65,11 +69,10 @@ pub fn check_with_paths<M: Describe>(
     };
     let attempt = search.run();
 
-    let mut report = Report::new(model, &attempt.counts, attempt.stopped);
-    report.depth = attempt.depth;
-    for (&index, path) in &attempt.paths {
-        report.properties[index].counterexample = Some(counterexample::trace(model, index, path));
-    }
+    let mut report = attempt.report(model, &attempt.counts);
+    report.without_history = model
+        .without_history()
+        .map(|plain| Box::new(attempt.report(&plain, &attempt.counts_without_history)));
     (report, attempt.paths)
 }
 
@@ -77,16 +80,28 @@ pub fn check_with_paths<M: Describe>(
 /// the results of several attempts.
 struct Attempt<M: Model> {
     counts: SearchCounts,
+    counts_without_history: SearchCounts,
     paths: Paths<M>,
-    /// See [`Report::depth`].
-    depth: Option<u32>,
+    /// Whether the search has stayed on one thread, so that its counts have the exact [`Report::depth`].
+    has_depth: bool,
     /// Why the attempt stopped early. `None` if it visited all states, or if it ended to restart with `more_threads`.
     stopped: Option<StopReason>,
     /// The number of threads with which the search should start again.
     more_threads: Option<usize>,
 }
 
-impl<M: Model> Attempt<M> {
+impl<M: Describe> Attempt<M> {
+    /// Returns the report on `model`, which is the searched one or its variant without history.
+    fn report(&self, model: &M, counts: &SearchCounts) -> Report {
+        let mut report = Report::new(model, counts, self.stopped);
+        report.depth = self.has_depth.then_some(counts.depth);
+        for (&index, path) in self.paths.range(..report.properties.len()) {
+            report.properties[index].counterexample =
+                Some(counterexample::trace(model, index, path));
+        }
+        report
+    }
+
     /// Returns the violated properties as a bit set, in which bit N stands for the property at index N.
     fn violated(&self) -> u32 {
         self.paths.keys().map(|index| 1 << index).sum()
@@ -101,6 +116,8 @@ impl<M: Model> Attempt<M> {
     /// the counterexample in `self` stays.
     fn add(&mut self, other: Self) {
         self.counts.raise_to(&other.counts);
+        self.counts_without_history
+            .raise_to(&other.counts_without_history);
         for (index, path) in other.paths {
             self.paths.entry(index).or_insert(path);
         }
@@ -126,11 +143,9 @@ struct Search<'a, 'p, M: Describe> {
 
 impl<M: Describe> Search<'_, '_, M> {
     fn run(&mut self) -> Attempt<M> {
-        // Stay on one thread if the caller wants to stop at a violation or after `max_states`. A parallel attempt would
-        // stop at a random state, and would have to be repeated on one thread anyway.
+        // A parallel attempt would reach `max_states` at a random state, and would have to be repeated on one thread.
         let rule = stop_rule(self.model, self.limits);
-        let stops_early = rule.wanted.is_some() || self.limits.max_states.is_some();
-        let restart = if stops_early || self.limits.measures_depth {
+        let restart = if self.limits.max_states.is_some() || self.limits.measures_depth {
             Restart::Never
         } else {
             Restart::Allowed
@@ -152,16 +167,16 @@ impl<M: Describe> Search<'_, '_, M> {
             result.more_threads = parallel.more_threads;
             result.add(parallel);
         }
-        result.depth = None;
+        result.has_depth = false;
         if result.is_cut_off() {
             return result;
         }
 
-        // A guarantee is violated, so the model's `MAX_STATES_IF_VIOLATED` applies. Repeat the search on one thread,
-        // because only a single thread reaches that limit at the same state every time.
-        if rule.has_failed(result.violated()) {
+        // The search must stop at the wanted violations, or at the model's `MAX_STATES_IF_VIOLATED`. Repeat it on one
+        // thread, because only a single thread stops at the same state every time.
+        if rule.has_found_wanted(result.violated()) || rule.has_failed(result.violated()) {
             let mut repeated = self.attempt(rule, 1, Restart::Never);
-            repeated.depth = None;
+            repeated.has_depth = false;
             if repeated.is_cut_off() {
                 repeated.add(result);
             }
@@ -181,16 +196,17 @@ impl<M: Describe> Search<'_, '_, M> {
         result
     }
 
-    /// Runs stateright's search once, on background threads. Meanwhile, the calling thread checks the [`Limits`],
-    /// reports progress, and decides whether to restart with more threads.
+    /// Runs stateright's search once, on background threads. Meanwhile, the calling thread fetches the
+    /// counterexamples, checks the [`Limits`], reports progress, and decides whether to restart with more threads.
     fn attempt(&mut self, rule: StopRule, threads: usize, restart: Restart) -> Attempt<M> {
         if self.most_states > 0 {
             release_memory();
         }
         let mut attempt = Attempt {
             counts: SearchCounts::default(),
+            counts_without_history: SearchCounts::default(),
             paths: BTreeMap::new(),
-            depth: None,
+            has_depth: false,
             stopped: self.limits.reached(self.started),
             more_threads: None,
         };
@@ -202,9 +218,20 @@ impl<M: Describe> Search<'_, '_, M> {
         let mut checker = instrumented.checker().threads(threads).spawn_bfs();
         let handles = checker.handles();
         let instrumented = checker.model();
+        let mut paths = BTreeMap::new();
+        let mut fetch_path = || {
+            instrumented.fetch_path(|properties| {
+                let path = checker.discoveries().remove(NO_FIRST_VIOLATION);
+                let path = path.expect("stateright has stored it").into_vec();
+                let indices = (0..MAX_PROPERTIES).filter(|index| properties >> index & 1 == 1);
+                paths.extend(indices.map(|index| (index, path_steps(path.clone()))));
+            });
+        };
+
         let mut longest_queue = 0;
         let mut last_poll = Instant::now();
         join_with_ticks(handles, &mut || {
+            fetch_path();
             let states = instrumented.states();
             if last_poll.elapsed() >= Limits::POLL_INTERVAL {
                 last_poll = Instant::now();
@@ -235,8 +262,11 @@ impl<M: Describe> Search<'_, '_, M> {
             }
         });
 
+        fetch_path();
+        attempt.paths = paths;
         attempt.counts = instrumented.counts();
-        attempt.depth = u32::try_from(checker.max_depth()).ok();
+        attempt.counts_without_history = instrumented.counts_without_history();
+        attempt.has_depth = true;
         self.report_progress(attempt.counts.states);
 
         // The search threads also set `stop` themselves, when they have found the violations that the caller wants, or
@@ -248,13 +278,6 @@ impl<M: Describe> Search<'_, '_, M> {
             attempt.stopped = attempt.stopped.or(Some(StopReason::MaxStates));
         }
         attempt.more_threads = attempt.more_threads.filter(|_| attempt.stopped.is_none());
-
-        let mut discoveries = checker.discoveries();
-        for (index, property) in self.model.property_info().iter().enumerate() {
-            if let Some(path) = discoveries.remove(property.name) {
-                attempt.paths.insert(index, path_steps(path.into_vec()));
-            }
-        }
         attempt
     }
 
@@ -291,21 +314,22 @@ fn stop_rule<M: Describe>(model: &M, limits: &Limits) -> StopRule {
 }
 
 /// Pairs each state with the action that led to it. stateright pairs it with the action that leaves it.
-fn path_steps<S, A>(path: Vec<(S, Option<A>)>) -> Vec<PathStep<S, A>> {
+fn path_steps<S, A>(path: Vec<(Reached<S>, Option<A>)>) -> Vec<PathStep<S, A>> {
     let mut steps = Vec::with_capacity(path.len());
     let mut action = None;
-    for (state, next_action) in path {
+    for (Reached { state, .. }, next_action) in path {
         steps.push(PathStep { action, state });
         action = next_action;
     }
     steps
 }
 
-/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` about every millisecond.
+/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` at growing intervals.
 fn join_with_ticks(handles: Vec<JoinHandle<()>>, tick: &mut dyn FnMut()) {
+    let started = Instant::now();
     loop {
-        // A short sleep, so that a small search does not take a whole poll interval.
-        std::thread::sleep(Duration::from_millis(1));
+        let pause = started.elapsed() / SLEEP_DIVISOR;
+        std::thread::sleep(pause.clamp(Duration::from_millis(1), Limits::POLL_INTERVAL));
         if handles.iter().all(JoinHandle::is_finished) {
             break;
         }

@@ -75,10 +75,10 @@ impl<'a> SearchBudget<'a> {
         model: &M,
         until_violated: Vec<String>,
     ) -> (Report, Paths<M>) {
-        let limits = Limits {
-            until_violated,
-            ..self.limits.remaining(self.started)
-        };
+        let mut limits = self.limits.remaining(self.started);
+        // The caller expects these violations, and only one thread finds their shortest paths.
+        limits.threads.take_if(|_| !until_violated.is_empty());
+        limits.until_violated = until_violated;
         check_with_paths(model, &limits, &mut |states| self.report(states))
     }
 

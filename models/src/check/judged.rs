@@ -1,9 +1,9 @@
 //! The properties that decide the verdict of a check.
 //!
 //! A search decides many properties together. A user who names a guarantee with `--property` asks only about that one,
-//! so the others are not *judged*: they keep their results, but cannot fail the check or leave it incomplete.
+//! so the others are not *judged*: they cannot fail the check or leave it incomplete, and no search waits for them.
 
-use isrlab_checker::PropertyKind;
+use isrlab_checker::{PropertyInfo, PropertyKind};
 use itertools::chain;
 
 use super::CheckRequest;
@@ -36,6 +36,24 @@ impl Judged {
 
         let names = chain!(&request.properties, &request.gate.require);
         Judged::Named(names.cloned().collect())
+    }
+
+    /// Returns the names among a model's `properties` whose counterexamples leave its search nothing to decide.
+    /// `None` if the search must be complete.
+    pub(super) fn answered_by(
+        &self,
+        request: &CheckRequest,
+        properties: &[PropertyInfo],
+    ) -> Option<Vec<String>> {
+        if *self == Judged::All {
+            return None;
+        }
+
+        // A test that passes must also have tried each action, and each part of the user's formulas.
+        let judged = properties.iter().filter(|info| self.contains(info.name));
+        let would_fail = |info: &PropertyInfo| request.fails_on(info.name, info.kind, false);
+        let may_stop = !request.strictness().is_test() || judged.clone().any(would_fail);
+        may_stop.then(|| judged.map(|info| info.name.to_owned()).collect())
     }
 
     /// Whether the property with this name is judged.

@@ -60,7 +60,7 @@ pub struct CheckRequest {
     pub limits: Limits,
     /// The properties whose counterexamples are wanted: see [`ModelCheckResults::selected`]. A violation of such a
     /// guarantee fails, even if it is stored or excused. Unless all of them are probes, only these properties and the
-    /// required ones are [`Judged`].
+    /// required ones are [`Judged`], and a search stops once they are all violated.
     pub properties: Vec<String>,
     /// `--require` and `--allow`. A required probe becomes a guarantee.
     pub gate: Gate,
@@ -260,6 +260,9 @@ pub(crate) struct StateSpace {
     pub(crate) when: String,
     /// Whether the search stops once it has found all its violations in `models/expected`. Without any, it is complete.
     pub(crate) stops_at_documented: bool,
+    /// Whether this is the next state space [without its history](Describe::without_history), so that one search
+    /// covers both.
+    pub(crate) is_within_next: bool,
     /// Converts a counterexample into a scenario for the simulator.
     pub(crate) replay: Arc<ScenarioWriter>,
 }
@@ -276,6 +279,7 @@ impl StateSpace {
             condition: None,
             when: String::new(),
             stops_at_documented: false,
+            is_within_next: false,
             replay: Arc::new(|_| Err(ReplayError::Unsupported(NO_REPLAY))),
         }
     }

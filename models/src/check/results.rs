@@ -633,9 +633,13 @@ impl ModelCheckResults {
             .map(|sentence| &*sentence.property);
 
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
-        let actions = counts().map(|count| &count.kind).unique();
-        let actions =
-            actions.filter(|kind| counts().all(|count| count.kind != **kind || count.taken == 0));
+        let is_missed = |kind: &&String| {
+            self.reports.iter().all(|report| {
+                let mut counts = report.actions.iter();
+                counts.all(|count| count.kind != **kind || report.has_missed(count))
+            })
+        };
+        let actions = counts().map(|count| &count.kind).unique().filter(is_missed);
 
         let properties = properties.map(|name| format!("property \"{name}\""));
         properties

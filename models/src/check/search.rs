@@ -4,6 +4,8 @@
 //! The calling thread only waits and reports [`SearchProgress`]. All searches share one timeout and the memory of the
 //! process.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
@@ -16,7 +18,7 @@ use rayon::{ThreadBuilder, ThreadPoolBuilder};
 
 use super::budget::SearchBudget;
 use super::expected::{ExpectedResult, violated_in};
-use super::{CheckRequest, StateSpace};
+use super::{CheckRequest, Judged, StateSpace};
 
 /// The free bytes that each thread needs. It reserves address space for its heap.
 const MEMORY_PER_THREAD: u64 = 512 << 20;
@@ -98,23 +100,35 @@ impl<'a> SearchRunner<'a> {
     /// no report.
     pub(crate) fn run(&mut self, spaces: &[StateSpace], table: &[ExpectedResult]) -> Vec<Report> {
         let request = self.request;
-        // A property that the user names must be decided in every search.
-        let may_stop = request.properties.is_empty() && request.gate.require.is_empty();
+        let properties = spaces.iter().flat_map(|space| &space.checker.properties);
+        let judged = Judged::of(request, properties.map(|info| (info.name, info.kind)));
         let search = |space: &StateSpace, limits: &Limits, states: &AtomicU64| {
             let mut limits = limits.clone();
-            if may_stop && space.stops_at_documented {
+            if let Some(names) = judged.answered_by(request, &space.checker.properties) {
+                if names.is_empty() {
+                    return space.checker.skip();
+                }
+                limits.until_violated = names;
+            } else if space.stops_at_documented
+                && request.properties.is_empty()
+                && request.gate.require.is_empty()
+            {
                 limits.until_violated = violated_in(table, &space.checker.title);
+                // Only one thread finds the shortest paths to these violations.
+                limits
+                    .threads
+                    .take_if(|_| !limits.until_violated.is_empty());
             }
-            space
-                .checker
-                .run(&limits, &mut |visited| states.store(visited, Relaxed))
+
+            let mut progress = |visited| states.store(visited, Relaxed);
+            space.checker.run(&limits, &mut progress)
         };
 
         // The searches for the user's formulas matter most, but do not come first. So with formulas, none is skipped.
         let definitions = request.definitions.as_ref();
         let has_formulas = definitions.is_some_and(|definitions| !definitions.formulas.is_empty());
         if !request.stops_at_counterexample || has_formulas {
-            return self.in_parallel(spaces, search, |report| Some(report));
+            return self.run_all(spaces, table, search);
         }
 
         let has_wanted_counterexample = |report: &Report| {
@@ -137,6 +151,43 @@ impl<'a> SearchRunner<'a> {
             }
         }
         reports
+    }
+
+    /// Returns a report for each of the `spaces`, from as few parallel calls of `search` as possible.
+    fn run_all(
+        &mut self,
+        spaces: &[StateSpace],
+        table: &[ExpectedResult],
+        search: impl Fn(&StateSpace, &Limits, &AtomicU64) -> Report + Sync,
+    ) -> Vec<Report> {
+        let limits = &self.request.limits;
+        // A model without its history has fewer states, so it can be complete where the other reaches `max_states`.
+        let needs_search =
+            |space: &StateSpace| !space.is_within_next || limits.max_states.is_some();
+        let mut order = spaces.iter().positions(needs_search).collect_vec();
+
+        // A large search that comes last would start again on the idle threads. But it must not use up a timeout.
+        if limits.timeout.is_none() {
+            order.sort_by_cached_key(|&index| {
+                let title = &spaces[index].checker.title;
+                let row = table.iter().find(|row| row.model == *title);
+                Reverse(row.map(|row| row.distinct_states))
+            });
+        }
+
+        let searched = self.in_parallel(
+            &order,
+            |&index, limits, states| search(&spaces[index], limits, states),
+            |report| Some(report),
+        );
+        let mut reports = BTreeMap::new();
+        for (index, mut report) in order.into_iter().zip(searched) {
+            if let Some(plain) = report.without_history.take() {
+                reports.entry(index - 1).or_insert(*plain);
+            }
+            reports.insert(index, report);
+        }
+        reports.into_values().collect()
     }
 
     /// Calls `search` for each item on one of several threads, and returns the results in the order of the items.

@@ -5,16 +5,11 @@
 //! searches, but wrong for other possible inputs. `max(end_offset - lro - 1, 0)` is tested, because its
 //! simplification is right for all of them.
 
-use std::collections::VecDeque;
-
-use ahash::{AHashSet, RandomState};
-use isrlab_checker::StopReason;
 use isrlab_protocol::expression::{Expression, Operator};
 use isrlab_protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};
 use itertools::{Itertools, iproduct};
 
-use super::{ComputedLag, LagModel};
-use crate::check::budget::SearchBudget;
+use super::RecordedFormula;
 
 /// A formula, or an expression within it.
 type Part = Expression<LagInput>;
@@ -45,7 +40,7 @@ pub(super) enum Demand {
     NoWorse,
 }
 
-/// The distinct inputs from which the searches have computed a lag.
+/// The inputs from which the searches have computed a lag.
 #[derive(Default)]
 struct Inputs {
     all: Vec<LagInputs>,
@@ -53,25 +48,25 @@ struct Inputs {
     tested: Vec<LagInputs>,
 }
 
-/// Names each part of `formula` that none of its `searches` tests. Fails if the budget ends.
-pub(super) fn untested<M: LagModel>(
+/// Names each part of `formula` that none of its complete `searches` has tested.
+pub(super) fn untested(
     formula: &OwnFormula,
-    searches: &[(Demand, M)],
-    budget: &SearchBudget<'_>,
-) -> Result<Vec<String>, StopReason> {
+    reader: ReaderKind,
+    searches: &[(Demand, &RecordedFormula)],
+) -> Vec<String> {
     let expression = &formula.expression;
     if expression
         .parts()
         .all(|part| nonlinear_operands(part).is_none())
     {
-        return Ok(Vec::new());
+        return Vec::new();
     }
 
-    let possible = possible_inputs(M::READER);
+    let possible = possible_inputs(reader);
     let mut inputs = Inputs::default();
     let mut names = Vec::new();
-    for (demand, model) in searches {
-        add_inputs(formula, model, *demand, &mut inputs, budget)?;
+    for &(demand, recorded) in searches {
+        add_inputs(recorded, demand, &mut inputs);
 
         let describe = |part| {
             // A counterexample can show any of the inputs, so a plain "always" must be true of all.
@@ -98,7 +93,7 @@ pub(super) fn untested<M: LagModel>(
             break;
         }
     }
-    Ok(names)
+    names
 }
 
 /// Returns the operands of a `min`, `max` or division. The other operators treat small and large inputs alike.
@@ -154,68 +149,24 @@ fn value(part: &Part, inputs: &LagInputs) -> i64 {
     part.evaluate(&|input| inputs.get(input).expect("a lag was computed from it"))
 }
 
-/// Repeats the search of `formula` in a model, and adds the inputs from which it computes a lag.
-fn add_inputs<M: LagModel>(
-    formula: &OwnFormula,
-    model: &M,
-    demand: Demand,
-    inputs: &mut Inputs,
-    budget: &SearchBudget<'_>,
-) -> Result<(), StopReason> {
-    let mut is_worse = false;
-    let mut tested = inputs.tested.clone();
-    let add = |known: &mut Vec<_>, new| {
-        if !known.contains(&new) {
-            known.push(new);
-        }
-    };
+/// Adds the inputs from which one search has computed a lag.
+fn add_inputs(recorded: &RecordedFormula, demand: Demand, inputs: &mut Inputs) {
+    let lags = recorded.lags();
+    inputs.all.extend(lags.iter().map(|lag| lag.inputs));
 
-    for_each_lag(model, budget, |lag| {
-        add(&mut inputs.all, lag.inputs);
-        if lag.backlog.is_some() || demand == Demand::Other {
-            add(&mut tested, lag.inputs);
-        }
-        if let Some((backlog, recommended)) = lag.backlog.zip(recommended(&lag.inputs)) {
-            let own = value(&formula.expression, &lag.inputs);
-            is_worse |= own.abs_diff(backlog) > recommended.abs_diff(backlog);
-        }
-    })?;
-
+    let is_worse = lags.iter().any(|lag| {
+        let own = value(&recorded.formula.expression, &lag.inputs);
+        let compared = lag.backlog.zip(recommended(&lag.inputs));
+        compared.is_some_and(|(backlog, recommended)| {
+            own.abs_diff(backlog) > recommended.abs_diff(backlog)
+        })
+    });
     if !(demand == Demand::NoWorse && is_worse) {
-        inputs.tested = tested;
+        let tested = lags
+            .iter()
+            .filter(|lag| lag.backlog.is_some() || demand == Demand::Other);
+        inputs.tested.extend(tested.map(|lag| lag.inputs));
     }
-    Ok(())
-}
-
-/// Visits all states of a model, and passes each lag that it computes to `visit`.
-fn for_each_lag<M: LagModel>(
-    model: &M,
-    budget: &SearchBudget<'_>,
-    mut visit: impl FnMut(ComputedLag),
-) -> Result<(), StopReason> {
-    // Like stateright, this stores only a fingerprint of each visited state.
-    let hasher = RandomState::with_seeds(0, 0, 0, 0);
-    let mut visited = AHashSet::new();
-    let mut pending = VecDeque::from(model.init_states());
-    let mut actions = Vec::new();
-
-    while let Some(state) = pending.pop_front() {
-        model.actions(&state, &mut actions);
-        for action in actions.drain(..) {
-            let Some(next) = model.next_state(&state, action.clone()) else {
-                continue;
-            };
-            if let Some(lag) = model.computed_after(&action, &next) {
-                visit(lag);
-            }
-
-            if visited.insert(hasher.hash_one(&next)) {
-                budget.poll(visited.len())?;
-                pending.push_back(next);
-            }
-        }
-    }
-    Ok(())
 }
 
 /// Returns consistent inputs, with each combination of [`DISTANCES`] between their offsets.

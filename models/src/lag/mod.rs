@@ -6,6 +6,7 @@
 //! Each model implements [`LagModel`]. `selection.rs` then builds a model for each formula and set of faults,
 //! `search.rs` searches them, and `summary.rs` words the result.
 
+mod computed;
 mod coverage;
 mod options;
 mod rises;
@@ -15,8 +16,9 @@ mod summary;
 
 use std::sync::Arc;
 
+pub(crate) use computed::{ComputedLag, RecordedFormula};
 use isrlab_checker::Describe;
-use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::formula::ReaderKind;
 use isrlab_protocol::properties::Property;
 pub use options::LagOptions;
 pub(crate) use rises::{MONOTONE, RISE_IS_REAL, Rises};
@@ -72,17 +74,7 @@ pub(crate) trait LagModel: Describe {
     /// Returns the model of a profile. `own` replaces the profile's formula.
     fn build(
         profile: Self::Profile,
-        own: Option<Arc<OwnFormula>>,
+        own: Option<Arc<RecordedFormula>>,
         constants: Self::Constants,
     ) -> Self;
-
-    /// Returns the lag that the properties judge in the `state` after `action`, if there is one.
-    fn computed_after(&self, action: &Self::Action, state: &Self::State) -> Option<ComputedLag>;
-}
-
-/// One evaluation of a formula in a model.
-pub(crate) struct ComputedLag {
-    pub inputs: LagInputs,
-    /// The backlog, if the inputs are current. [`LagModel::EXACTNESS`] judges only such a lag.
-    pub backlog: Option<i64>,
 }

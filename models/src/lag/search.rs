@@ -23,7 +23,7 @@ pub(crate) fn search_all<M: LagModel>(
     search_spaces(&selection.state_spaces(), search, results)?;
 
     if results.reports.iter().all(Report::is_complete) && !request.stops_at_counterexample {
-        add_untested_parts(&selection, search, results);
+        add_untested_parts(&selection, request, results);
     }
     Ok(())
 }
@@ -31,42 +31,31 @@ pub(crate) fn search_all<M: LagModel>(
 /// Lists the parts of the user's formulas that behave differently outside the searched models.
 fn add_untested_parts<M: LagModel>(
     selection: &Selection<M>,
-    search: &SearchRunner<'_>,
+    request: &CheckRequest,
     results: &mut SearchResults,
 ) {
-    let budget = search.remaining_budget();
     let properties = results
         .matrix
         .iter()
         .map(|cell| (&*cell.property, cell.kind));
-    let judged = Judged::of(search.request, properties);
+    let judged = Judged::of(request, properties);
 
-    for formula in &selection.formulas {
+    for (index, formula) in selection.formulas.iter().enumerate() {
         // The strictest searches come first, because they usually test every part.
         let searches = selection
             .cases
             .iter()
             .map(|case| {
                 (
-                    demand(search.request, results, &judged, &formula.name, case),
-                    case.model_of(formula),
+                    demand(request, results, &judged, &formula.name, case),
+                    &*case.formulas[index],
                 )
             })
             .sorted_by_key(|(demand, _)| *demand)
             .collect_vec();
 
-        match coverage::untested(formula, &searches, &budget) {
-            Ok(parts) => results.untested.extend(parts),
-            Err(reason) => {
-                // The check is incomplete, as if the limit had stopped this formula's search.
-                let cell = results
-                    .matrix
-                    .iter()
-                    .find(|cell| cell.profile == formula.name);
-                let report = cell.expect("each formula was searched").report;
-                results.reports[report].stopped = Some(reason);
-            }
-        }
+        let parts = coverage::untested(formula, M::READER, &searches);
+        results.untested.extend(parts);
     }
 }
 

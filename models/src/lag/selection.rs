@@ -8,7 +8,7 @@ use std::sync::Arc;
 use isrlab_protocol::formula::OwnFormula;
 use itertools::Itertools;
 
-use super::{LagFault, LagModel, LagOptions, NO_FAULT};
+use super::{LagFault, LagModel, LagOptions, NO_FAULT, RecordedFormula};
 use crate::check::StateSpace;
 use crate::check::summary::NO_FAULTS;
 use crate::error::CheckError;
@@ -103,7 +103,7 @@ impl<M: LagModel> Selection<M> {
 
         let mut cases: Vec<Case<M>> = Vec::new();
         for faults in conditions::<M>(options)? {
-            let case = Case::new(&faults, &size)?;
+            let case = Case::new(&faults, &size, &formulas)?;
             if cases.iter().all(|earlier| earlier.name != case.name) {
                 cases.push(case);
             }
@@ -120,7 +120,7 @@ impl<M: LagModel> Selection<M> {
         let mut spaces = Vec::new();
         for case in &self.cases {
             spaces.extend(self.profiles.iter().map(|&profile| case.built_in(profile)));
-            spaces.extend(self.formulas.iter().map(|formula| case.own(formula)));
+            spaces.extend(case.formulas.iter().map(|formula| case.own(formula)));
         }
         spaces
     }
@@ -133,6 +133,8 @@ pub(super) struct Case<M: LagModel> {
     /// The case's phrase in the summary, such as "after a restart".
     when: String,
     constants: M::Constants,
+    /// An entry for each of [`Selection::formulas`].
+    pub formulas: Vec<Arc<RecordedFormula>>,
 }
 
 impl<M: LagModel> Case<M> {
@@ -140,6 +142,7 @@ impl<M: LagModel> Case<M> {
     fn new(
         faults: &Condition<M>,
         size: impl Fn(&str) -> Result<M::Constants, CheckError>,
+        formulas: &[Arc<OwnFormula>],
     ) -> Result<Self, CheckError> {
         let name = match faults[..] {
             [] => NO_FAULT.to_owned(),
@@ -159,12 +162,8 @@ impl<M: LagModel> Case<M> {
             name,
             when,
             constants,
+            formulas: formulas.iter().map(RecordedFormula::new).collect(),
         })
-    }
-
-    /// Returns the model of a user's formula, which gets the inputs of the recommended profile.
-    pub(super) fn model_of(&self, formula: &Arc<OwnFormula>) -> M {
-        M::build(M::RECOMMENDED, Some(Arc::clone(formula)), self.constants)
     }
 
     /// Returns the search of a built-in profile under this condition.
@@ -173,15 +172,17 @@ impl<M: LagModel> Case<M> {
         self.state_space(M::name_of(profile), M::about(profile), model)
     }
 
-    /// Returns the search of a user's formula under this condition.
-    fn own(&self, formula: &Arc<OwnFormula>) -> StateSpace {
+    /// Returns the search of a user's formula under this condition. It gets the inputs of the recommended profile.
+    fn own(&self, recorded: &Arc<RecordedFormula>) -> StateSpace {
+        let formula = &recorded.formula;
         let recommended = M::name_of(M::RECOMMENDED);
         let about = format!(
             "{}. Your formula, with the inputs of {recommended}. {}",
             formula.text,
             M::PROVISO
         );
-        self.state_space(&formula.name, about, self.model_of(formula))
+        let model = M::build(M::RECOMMENDED, Some(Arc::clone(recorded)), self.constants);
+        self.state_space(&formula.name, about, model)
     }
 
     fn state_space(&self, name: &str, about: String, model: M) -> StateSpace {

@@ -8,14 +8,13 @@
 
 use std::sync::Arc;
 
-use isrlab_protocol::formula::{LagInputs, OwnFormula, ReaderKind};
+use isrlab_protocol::formula::ReaderKind;
 use isrlab_protocol::mirror::MirrorFormula;
 use isrlab_protocol::properties::Property;
-use isrlab_protocol::properties::lag::ReaderProgress;
 
 use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
-use crate::lag::{self, ComputedLag, LagFault, LagModel, LagOptions};
+use crate::lag::{self, LagFault, LagModel, LagOptions, RecordedFormula};
 use crate::range::{COUNT_MAX, narrow};
 
 mod constants;
@@ -24,7 +23,6 @@ mod model;
 mod state;
 
 pub use constants::{MirrorConstants, MirrorProfile};
-use model::MirrorAction;
 pub use model::MirrorLag;
 
 /// The default of [`LagOptions::records`].
@@ -128,7 +126,7 @@ impl LagModel for MirrorLag {
 
     fn build(
         profile: MirrorProfile,
-        own: Option<Arc<OwnFormula>>,
+        own: Option<Arc<RecordedFormula>>,
         constants: MirrorConstants,
     ) -> Self {
         Self {
@@ -136,17 +134,5 @@ impl LagModel for MirrorLag {
             own,
             constants,
         }
-    }
-
-    fn computed_after(&self, action: &MirrorAction, state: &Self::State) -> Option<ComputedLag> {
-        let is_computed = matches!(action, MirrorAction::PollReturns { .. }) && state.lag.is_some();
-        is_computed.then(|| ComputedLag {
-            inputs: LagInputs {
-                end_offset: state.meter_leo,
-                lro: state.lro,
-                ..LagInputs::default()
-            },
-            backlog: Some(state.backlog_in(0..state.true_end_at_reading)),
-        })
     }
 }

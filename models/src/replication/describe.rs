@@ -8,7 +8,8 @@ use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
 use strum::IntoDiscriminant;
 
 use super::action::Action;
-use super::constants::Constants;
+use super::constants::{CommitTracking, Constants};
+use super::layout::Layout;
 use super::model::{Replication, State};
 use super::profile::TruncateWhen;
 use super::properties::PROPERTIES;
@@ -80,6 +81,17 @@ impl Describe for Replication {
     fn evaluate(&self, state: &State) -> PropertyResults {
         let view = self.view(*state);
         PropertyResults::of(PROPERTIES.iter().map(|property| (property.evaluate)(&view)))
+    }
+
+    fn without_history(&self) -> Option<Self> {
+        self.has_history().then(|| Self {
+            layout: Layout::new(self.constants, CommitTracking::Omitted),
+            ..self.clone()
+        })
+    }
+
+    fn forget_history(&self, state: &State) -> State {
+        State(self.layout.committed.set(state.0, 0))
     }
 
     fn action_kinds(&self) -> Vec<String> {

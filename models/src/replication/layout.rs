@@ -154,8 +154,9 @@ impl Layout {
             quorum_epoch: packer.field(epoch_bits),
             quorum_isr: packer.field(replicas),
             next_record: packer.field(bits_for(max_records)),
-            committed: packer.field_if(history == CommitTracking::Tracked, max_records),
             crashes: packer.field(bits_for(crashes)),
+            // The history comes last, so that a layout without it can read the same word.
+            committed: packer.field_if(history == CommitTracking::Tracked, max_records),
 
             record_bits,
             end_by_bits: array::from_fn(|significant| {

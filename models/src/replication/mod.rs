@@ -13,6 +13,8 @@
 //!
 //! We add an optional [`CommitTracking`]: the records that a true leader ever committed.
 
+use isrlab_checker::Describe;
+
 use crate::check::chosen;
 use crate::check::{ModelFamily, StateSpace, summary};
 use crate::error::CheckError;
@@ -53,20 +55,24 @@ pub static CHECK: ModelFamily = ModelFamily {
     },
 };
 
-/// Returns two models for each selected profile: one without history, and one with it.
+/// Returns two models for each selected profile: one without history, and one with it. Without records
+/// there is no history, and only one model.
 pub(crate) fn models(options: &ReplicationOptions) -> Result<Vec<StateSpace>, CheckError> {
     let constants = options.constants();
 
     let mut models = Vec::new();
     for profile in chosen(&ReplicationProfile::ALL, &options.profiles) {
-        // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
-        for history in [CommitTracking::Omitted, CommitTracking::Tracked] {
-            let model = Replication::new(profile, constants, history)?;
-            models.push(StateSpace {
-                about: Some(profile.about().to_owned()),
-                ..StateSpace::new(profile.name(), model)
-            });
-        }
+        // Only committed-is-forever needs history. The other properties are reported without it, like in TLC.
+        let model = Replication::new(profile, constants, CommitTracking::Tracked)?;
+        let space = |model| StateSpace {
+            about: Some(profile.about().to_owned()),
+            ..StateSpace::new(profile.name(), model)
+        };
+        models.extend(model.without_history().map(|plain| StateSpace {
+            is_within_next: true,
+            ..space(plain)
+        }));
+        models.push(space(model));
     }
     Ok(models)
 }

@@ -31,7 +31,12 @@ impl Replication {
         mut visit: impl FnMut(Action, State),
     ) {
         let mut visit = |action, mut next: u128| {
-            if self.has_history() {
+            // No other action adds a record below the high watermark of a true leader.
+            let may_commit = matches!(
+                action,
+                Action::BecomeLeader { .. } | Action::RaiseHighWatermark { .. }
+            );
+            if may_commit && self.has_history() {
                 next = self.record_committed(next);
             }
             visit(action, State(next))

@@ -66,7 +66,7 @@ impl ShareLag {
         let reads_log_start = self
             .own
             .iter()
-            .flat_map(|own| own.expression.quantities())
+            .flat_map(|own| own.formula.expression.quantities())
             .any(|input| input == LagInput::LogStartOffset);
         if reads_log_start {
             log += &format!(" and log start offset {}", state.log_start);

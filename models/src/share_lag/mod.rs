@@ -10,12 +10,12 @@
 
 use std::sync::Arc;
 
-use isrlab_protocol::formula::{OwnFormula, ReaderKind};
+use isrlab_protocol::formula::ReaderKind;
 use isrlab_protocol::properties::Property;
 
 use crate::check::{ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
-use crate::lag::{self, ComputedLag, LagFault, LagModel};
+use crate::lag::{self, LagFault, LagModel, RecordedFormula};
 
 mod constants;
 mod describe;
@@ -131,7 +131,7 @@ impl LagModel for ShareLag {
 
     fn build(
         profile: ShareProfile,
-        own: Option<Arc<OwnFormula>>,
+        own: Option<Arc<RecordedFormula>>,
         constants: ShareConstants,
     ) -> Self {
         Self {
@@ -139,13 +139,5 @@ impl LagModel for ShareLag {
             own,
             constants,
         }
-    }
-
-    fn computed_after(&self, _: &ShareAction, state: &Self::State) -> Option<ComputedLag> {
-        self.lag_if_reported(state)?;
-        Some(ComputedLag {
-            inputs: self.inputs(state)?,
-            backlog: model::properties::has_current_inputs(self, state).then(|| state.backlog()),
-        })
     }
 }

@@ -123,7 +123,7 @@ pub(crate) struct FirstRead {
 }
 
 /// The log, the leader and both coordinators, with the history that the properties need.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub struct ShareLagState {
     pub(crate) log_start: Offset,
     pub(crate) log_end: Offset,
@@ -163,6 +163,24 @@ pub struct ShareLagState {
     pub(crate) backlog_rose_since_read: bool,
     /// The last step, which was not a reset, lowered the persisted delivery complete count.
     pub(crate) count_fell: bool,
+}
+
+/// Each step clones a state. `from_slice` copies a vector as one block, whereas its `clone` goes item by item.
+impl Clone for ShareLagState {
+    #[inline]
+    fn clone(&self) -> Self {
+        Self {
+            records: SmallVec::from_slice(&self.records),
+            writes: SmallVec::from_slice(&self.writes),
+            persisted: PersistedState {
+                records: SmallVec::from_slice(&self.persisted.records),
+                ..self.persisted
+            },
+            ever_finished: SmallVec::from_slice(&self.ever_finished),
+            true_deliveries: SmallVec::from_slice(&self.true_deliveries),
+            ..*self
+        }
+    }
 }
 
 impl ShareLagState {

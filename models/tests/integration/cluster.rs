@@ -117,7 +117,7 @@ fn only_a_default_search_stops_at_its_known_bug() {
     for options in [
         "--all",
         "--search kip-497-shrink-at-once",
-        "--property recovers",
+        "--property one-leader-per-epoch",
         "--require recovers",
     ] {
         let reports = search(options).reports;

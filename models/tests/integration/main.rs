@@ -10,6 +10,7 @@ mod isr_bounds;
 mod isr_conformance;
 mod isr_own_rules;
 mod lag_results;
+mod named_properties;
 mod profiles;
 mod replication_counts;
 mod rules_of_kip_320;

@@ -37,6 +37,24 @@ fn assert_spaces(constants: Constants, expected: [(u64, u32); 5]) {
     assert_eq!(actual, expected, "{constants:?}");
 }
 
+#[test]
+fn a_search_with_history_also_has_the_report_without_it() {
+    let mut violations = 0;
+    for profile in ReplicationProfile::ALL {
+        let model = Replication::new(profile, R2_E2, CommitTracking::Tracked).expect("fits");
+        let tracked = check(&model, &Limits::default(), &mut |_| ());
+        let plain = run(profile, R2_E2);
+        assert!(tracked.distinct_states > plain.distinct_states);
+        violations += plain
+            .properties
+            .iter()
+            .filter(|property| property.counterexample.is_some())
+            .count();
+        assert_eq!(tracked.without_history.as_deref(), Some(&plain));
+    }
+    assert!(violations > 0);
+}
+
 const SPACES_R2_E1: [(u64, u32); 5] = [(1251, 16), (1177, 15), (1177, 15), (1165, 15), (957, 15)];
 const SPACES_R2_E2: [(u64, u32); 5] = [(10131, 20), (9045, 18), (9027, 18), (8429, 18), (5973, 18)];
 const SPACES_R2_L3: [(u64, u32); 5] = [

@@ -6,6 +6,7 @@
 //!
 //! [`properties::lag`](crate::properties::lag) defines what a lag should be.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use crate::Offset;
@@ -64,7 +65,7 @@ crate::quantities! {
 
 /// The values from which one lag was computed. Each is `None` if it is unknown, or belongs to the
 /// other kind of reader.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LagInputs {
     /// See [`LagInput::EndOffset`].
     pub end_offset: Option<Offset>,
@@ -161,13 +162,14 @@ impl OwnFormula {
 
     /// Returns the lag in records; `None` if an input that it reads is unknown. Arithmetic saturates.
     pub fn evaluate(&self, inputs: LagInputs) -> Option<i64> {
-        let is_known = |input| inputs.get(input).is_some();
-        if !self.expression.quantities().all(is_known) {
-            return None;
-        }
-
-        let value_of = |input| inputs.get(input).unwrap_or_default();
-        Some(self.expression.evaluate(&value_of))
+        // A number has no `&&` or `||`, so its evaluation reads every input.
+        let lacks_input = Cell::new(false);
+        let lag = self.expression.evaluate(&|input| {
+            let value = inputs.get(input);
+            lacks_input.set(lacks_input.get() || value.is_none());
+            value.unwrap_or_default()
+        });
+        (!lacks_input.get()).then_some(lag)
     }
 }
 

@@ -101,7 +101,7 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
     assert_eq!(code, ExitCode::Violated as u8);
     assert_data_eq!(out, file!["../../golden/check-counterexample.txt"].raw());
     assert!(
-        progress.contains("2 of 2 searches: ended, 20576 states"),
+        progress.contains("2 of 2 searches: ended, 9983 states"),
         "{progress}"
     );
     let full = run(&format!("{SMALL} kip-101 --show full")).1;

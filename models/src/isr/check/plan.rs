@@ -24,7 +24,7 @@ use super::analysis::Analysis;
 use super::finding::Finding;
 use super::selection::confirmations;
 use crate::check::budget::SearchBudget;
-use crate::check::{CheckRequest, SearchRunner};
+use crate::check::{CheckRequest, Judged, SearchRunner};
 use crate::error::CheckError;
 use crate::isr::counter::Counter;
 use crate::isr::custom::coverage::RuleCoverage;
@@ -102,6 +102,8 @@ pub(super) struct Task {
     /// The report of the latest attempt; `None` if the search has not run.
     pub report: Option<Report>,
     pub findings: Vec<Finding>,
+    /// Whether the search was left out or left unfinished, because its rule had failed.
+    is_skipped: bool,
 }
 
 impl Task {
@@ -111,6 +113,7 @@ impl Task {
             role,
             report: None,
             findings: Vec::new(),
+            is_skipped: false,
         }
     }
 
@@ -150,7 +153,7 @@ impl Task {
 
     /// Whether the search may have left a comparison of the rule untested, because it ended early.
     pub(super) fn is_partial(&self) -> bool {
-        self.stop_reason().is_some() && !matches!(self.role, Role::Confirms(_))
+        (self.is_skipped || self.stop_reason().is_some()) && !matches!(self.role, Role::Confirms(_))
     }
 
     /// Stores the results of a search. The counterexamples of an earlier attempt stay.
@@ -289,7 +292,12 @@ impl<'a> SearchPlan<'a> {
                 continue;
             }
 
-            let is_skipped = pass == Pass::Large && self.has_failed(task, &[]);
+            // The first stage always runs, so that each property has a row and each counterexample is the simplest.
+            let is_optional =
+                pass == Pass::Large || (stage != FIRST_STAGE && self.fails_named(task));
+            let is_skipped = is_optional && self.has_failed(task, &[]);
+            self.tasks[index].is_skipped = is_skipped;
+            let task = &self.tasks[index];
             if !is_skipped && !self.counters_of(task).is_empty() {
                 due.push(index);
             } else if let Some(report) = &mut self.tasks[index].report {
@@ -339,6 +347,19 @@ impl<'a> SearchPlan<'a> {
         self.findings_of(setting).any(|finding| {
             finding.name() == counter.name_in(setting) && finding.verdict == Verdict::Violated
         })
+    }
+
+    /// Whether `--property` limits what is [`Judged`], and a judged property fails under the task's rule.
+    fn fails_named(&self, task: &Task) -> bool {
+        let findings = self.findings_of(&task.setting);
+        let properties = findings
+            .clone()
+            .map(|finding| (finding.name(), finding.counter.info.kind));
+        let judged = Judged::of(self.request, properties);
+        judged != Judged::All
+            && findings
+                .clone()
+                .any(|finding| judged.contains(finding.name()) && finding.fails(self.request))
     }
 
     /// Whether the task's rule fails the check, and has a counterexample to each property that the user has named.

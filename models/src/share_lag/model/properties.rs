@@ -161,14 +161,14 @@ pub(crate) fn of(model: &ShareLag) -> impl Iterator<Item = &'static PropertyDef<
 }
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
-pub(crate) fn has_current_inputs(model: &ShareLag, state: &ShareLagState) -> bool {
+pub(super) fn has_current_inputs(model: &ShareLag, state: &ShareLagState) -> bool {
     let reading_is_current = match model.profile {
         ShareProfile::EndFirst => state
             .first_reading
             .is_some_and(|read| read.offset == state.log_end),
         _ => state.read_is_current,
     };
-    model.lag_if_reported(state).is_some() && reading_is_current && state.writes.is_empty()
+    reading_is_current && state.writes.is_empty() && model.lag_if_reported(state).is_some()
 }
 
 /// Whether the group has finished all records (at least one), and the inputs of the lag are up to date.

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use isrlab_checker::{Limits, Report, StopReason, Verdict, check};
+use isrlab_checker::{Describe, Limits, Report, StopReason, Verdict, check};
 
 use super::grid::GridModel;
 
@@ -62,6 +62,18 @@ fn a_search_stops_at_the_same_violation() {
     let report = compare(LATE_VIOLATION, Limits::default());
     assert_eq!(report.depth, None, "the search used one thread");
     assert_eq!(report.stopped, Some(StopReason::MaxStates));
+}
+
+#[test]
+fn a_search_stops_at_the_same_wanted_violation() {
+    let name = GridModel::new(SIDE).property_info()[0].name;
+    let limits = Limits {
+        until_violated: vec![name.to_owned()],
+        ..with_timeout()
+    };
+    let report = compare(LATE_VIOLATION, limits);
+    assert_eq!(report.depth, None, "the search used one thread");
+    assert_eq!(report.stopped, Some(StopReason::Found));
 }
 
 #[test]
