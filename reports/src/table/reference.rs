@@ -27,7 +27,7 @@ To plot a run over time, use `overview.csv` for the cluster, or `timeline.csv` f
 
 `replay` writes the tables that apply to its scenario. `sweep` writes `summary.csv` and the tables below it, except `worst.csv`. With `--find`, `thresholds.csv` replaces `differences.csv`, `effects.csv` and `map.csv`.
 `worst` writes `worst.csv` and `checks.csv`, and `fuzz` only `checks.csv`.
-They follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
+All files follow RFC 4180. Times are virtual, lists look like `1;2;3`, and an unknown value is empty.
 A text that starts with `=`, `+`, `-` or `@`, even after apostrophes or spaces, gets an apostrophe before it, so that a spreadsheet does not run it as a formula.
 A negative number gets none. To restore such a text, remove its first apostrophe.
 
@@ -122,7 +122,7 @@ fn section(TableDefinition { name, doc, columns }: TableDefinition) -> String {
         .take_while(|column| COORDINATES.contains(&column.name.as_str()));
     let leading = leading.map(|column| code(&column.name)).collect_vec();
     if !leading.is_empty() {
-        text += &format!(" It also has {}.", leading.join(", "));
+        text += &format!(" Rows also have {}.", leading.join(", "));
     }
 
     let rows = columns

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Duration, ProfileName};
 
 /// An expectation about the result of a run. It has exactly one of `holds`, `events` and `violates`.
-/// [Verdicts](verdicts.md#expectations) has an example, and says when it is not
-/// tested.
+/// [Verdicts](verdicts.md#expectations) says when it is not tested.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[expect]]")]

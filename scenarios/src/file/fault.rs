@@ -29,11 +29,10 @@ pub struct Fault {
     /// Time of the first occurrence; before the end of the run.
     pub at: Duration,
     /// The fault waits for the first such event from `at` on. Without such an event it never
-    /// happens.
+    /// happens. `broker = "subject"` names the broker that the event is about.
     ///
-    /// `broker = "subject"` names the broker that the event is about: the follower that
-    /// joins or leaves, the new or appending leader, the truncating, fenced or registered broker,
-    /// or an added (or else removed) replica. Default: no event.
+    /// That is the follower that joins or leaves, the new or appending leader, the truncating,
+    /// fenced or registered broker, or an added (or else removed) replica. Default: no event.
     pub after: Option<FaultTrigger>,
     /// Time from the event in `after` to the fault. Default: no delay.
     pub delay: Option<Duration>,

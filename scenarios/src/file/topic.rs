@@ -29,11 +29,10 @@ pub struct Topic {
     /// All topics together have at most 100000. Default: 1, or as many as `replicas` has lists.
     #[schemars(range(min = 1, max = PARTITIONS_MAX))]
     pub partitions: Option<usize>,
-    /// Number of replicas of each partition.
+    /// Number of replicas of each partition. Leaders are assigned round-robin by broker id.
     ///
-    /// Leaders are assigned round-robin by broker id. The
-    /// followers are the brokers after the leader, shifted by one in each round. Default: set by
-    /// `replicas`.
+    /// The followers are the brokers after the leader, shifted by one in each round. Default: set
+    /// by `replicas`.
     #[serde(rename = "replication.factor")]
     #[schemars(range(min = 1, max = REPLICAS_MAX))]
     pub replication_factor: Option<usize>,

@@ -42,11 +42,9 @@ The tables give each key's type in italics, and then its default. They omit the 
 "#;
 
 /// The beginnings of the keys that script an exact run. The page only names them.
-const SCRIPT_KEYS: [&str; 11] = [
-    "alter.",
+const SCRIPT_KEYS: [&str; 9] = [
     "describe.gap",
     "earlier.",
-    "fail.overs",
     "fetch.records",
     "fetches",
     "first.fetch",
@@ -54,17 +52,6 @@ const SCRIPT_KEYS: [&str; 11] = [
     "isr.check.first",
     "log.start.",
     "state.version",
-];
-
-/// The kinds of fault that script one step of an exact run. The page only names them.
-const SCRIPT_KINDS: [&str; 7] = [
-    "delete-checkpoints",
-    "empty-isr-change",
-    "heartbeat",
-    "lag-timeout",
-    "metadata-refresh",
-    "offload-records",
-    "session-expiry",
 ];
 
 /// The defaults that only say that a key can be left out.
@@ -84,7 +71,6 @@ Rules, invariants and expectations share one syntax, that of Rust or Java: `lag 
   A division rounds towards zero.
 - **Units** are checked before anything runs. Both sides of a comparison or sum need the same unit. A plain number fits
   every unit but a duration or a rate, and 0 fits those too. The difference of two offsets is a number of records. `*` and `/` take a plain number.
-- **The length** is at most 1,000 characters, of which 120 may be operators and parentheses.
 ";
 
 /// Generates `docs/reference/scenarios.md`.
@@ -208,10 +194,7 @@ fn append_table(page: &mut String, table: SchemaNode) {
     *page += &format!("\n## {heading}\n\n{}\n", table.summary());
     append_keys(page, table);
 
-    let (scripted, kinds): (Vec<_>, Vec<_>) = table
-        .kinds()
-        .partition(|kind| SCRIPT_KINDS.contains(&kind.text("const")));
-    let kinds = kinds.into_iter().map(|kind| {
+    let kinds = table.kinds().map(|kind| {
         let name = code_list(kind.strings("const"));
         let required = kind
             .strings("x-requires")
@@ -225,10 +208,6 @@ fn append_table(page: &mut String, table: SchemaNode) {
         ]
     });
     *page += &markdown::table(["`kind`", "keys (**required**)", "meaning"], kinds);
-    if !scripted.is_empty() {
-        let names = code_list(scripted.iter().map(|kind| kind.text("const")));
-        *page += &format!("\nThe schema describes the kinds for scripted runs: {names}.\n");
-    }
 }
 
 /// Returns the keys of a table such as `[settings]`, each with its meaning and default.
