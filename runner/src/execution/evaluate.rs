@@ -3,6 +3,7 @@
 //! They cover the built-in properties, the user's invariants and expectations, and whether each fault happened.
 //! They also note each *harm*: trouble that violates no promise of Kafka, such as an outage. A harm never fails a run.
 
+use isrlab_protocol::Acks;
 use isrlab_protocol::formula::LagInput;
 use isrlab_protocol::membership::IsrRule;
 use isrlab_protocol::properties::Property;
@@ -17,7 +18,7 @@ use isrlab_sim::summary::metric::{Component, OverSeeds};
 use isrlab_sim::summary::{
     FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
 };
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 
 use crate::{
     Cell, CheckId, CheckKind, Fact, Foreseen, Gap, InvariantFacts, MAIN_METRICS, MainMetric,
@@ -120,7 +121,7 @@ pub(crate) fn expectation(
     };
 
     let limits_losses = result.failed_metrics.contains(&MetricId::RecordsLost);
-    let losses = summary.history.losses.iter().map(|loss| loss.allowed_by);
+    let losses = summary.history.losses.iter().flat_map(allowances_of);
     Observation {
         allowing_settings: allowing_settings(losses.filter(|_| limits_losses)),
         margins: result.margins,
@@ -166,6 +167,16 @@ fn unknown_lag(cell: &Cell, summary: &RunSummary, seen: &[Observation]) -> Optio
         let evidence = format!("{:.1} s", longest_ms / 1e3);
         Observation::new(Fact::LagUnknown, Observed::Noted, evidence)
     })
+}
+
+/// Returns the allowance of a loss. A low `acks` allows it too, even if faults have destroyed the copies.
+fn allowances_of(loss: &history::LostRecords) -> impl Iterator<Item = Option<Allowance>> {
+    let by_acks = match (loss.allowed_by, loss.acks) {
+        (Some(Allowance::DestroyedCopies(_)), Acks::None) => Some(Allowance::AcksZero),
+        (Some(Allowance::DestroyedCopies(_)), Acks::Leader) => Some(Allowance::AcksOne),
+        _ => None,
+    };
+    chain!([loss.allowed_by], by_acks.map(Some))
 }
 
 /// Returns the settings behind the `allowances` of some losses; `None` without a loss, or if one is not allowed.
@@ -246,17 +257,16 @@ fn violation(
     };
 
     // The observation of the whole run adds up the partitions, so look at the losses of all of them.
+    let losses = findings.losses.iter();
+    let losses =
+        losses.filter(|loss| (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by));
     let lost_every_copy = found.property == Property::CommittedIsKept
         && matches!(found.allowed_by, Some(Allowance::DestroyedCopies(_)))
-        && findings
-            .losses
-            .iter()
-            .filter(|loss| (loss.cause, loss.allowed_by) == (found.cause, found.allowed_by))
-            .all(|loss| loss.destroyed_everywhere);
+        && losses.clone().all(|loss| loss.destroyed_everywhere);
     let allowing_settings = if lost_every_copy {
         Some(Vec::new())
     } else {
-        allowing_settings([found.allowed_by].into_iter())
+        allowing_settings(chain!([found.allowed_by], losses.flat_map(allowances_of)))
     };
 
     let rule = cell.spec.profile.custom_rule();

@@ -230,11 +230,12 @@ impl Observation {
     /// Returns the setting that allows the violation, if the run shows that a safer value would have helped.
     ///
     /// Otherwise the setting only withdraws Kafka's promise. For example, a power loss or a bug can lose the same
-    /// records with `acks=all`.
+    /// records with `acks=all`. And no value of `min.insync.replicas` protects records that were sent with a lower `acks`.
     pub fn blamed_setting(&self) -> Option<&str> {
         let cause = self.cause?;
-        let is_acks = self.allowing_settings.as_deref() == Some(&[Safeguard::Acks]);
-        let has_other_cause = is_acks && !matches!(cause, Cause::AcksZero | Cause::AcksOne);
+        let mut settings = self.allowing_settings.iter().flatten();
+        let has_low_acks = settings.any(|&setting| setting == Safeguard::Acks);
+        let has_other_cause = has_low_acks && !matches!(cause, Cause::AcksZero | Cause::AcksOne);
         self.allowed_by()
             .filter(|_| !(has_other_cause || cause.is_known_bug() || self.lost_every_copy()))
     }

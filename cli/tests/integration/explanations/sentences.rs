@@ -81,6 +81,12 @@ fn acks_is_not_blamed_for_a_loss_that_acks_all_has_too() {
         .out_has("The cause is disk-loss")
         .out_has("With acks=1, Kafka promises nothing")
         .out_lacks("allows that");
+
+    // So a minimum of 2 does not help with acks=1, and a minimum of 1 is not to blame.
+    with_faults(last_replica, "--profile kafka-3.9 --set producer.p.acks=1")
+        .out_has("The cause is disk-loss")
+        .out_lacks("allows that");
+    with_faults(last_replica, "--profile kafka-3.9").out_has("min.insync.replicas=1 allows that");
 }
 
 #[test]
