@@ -88,6 +88,8 @@ pub struct LoggedIsrChange {
     /// Whether the change was inferred from a later line, because its own line is missing. The change then happened at
     /// some time before `time_ms`.
     pub is_implied: bool,
+    /// Whether an election has made a broker from outside the ISR its only member.
+    is_election: bool,
     /// The partition epoch after the change.
     epoch: Option<i32>,
 }
@@ -114,12 +116,11 @@ impl LoggedIsrChange {
 
     /// Returns the broker id of each replica that leaves, and then of each that joins.
     ///
-    /// The first member of an empty ISR was elected, usually from the ELR. It does not count as joining.
+    /// A leader that is elected from outside the ISR does not count as joining, as in Kafka's `IsrExpandsPerSec`.
     pub fn replicas(&self) -> impl Iterator<Item = (i32, MembershipChange)> {
         let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));
         let added = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
-        let is_election = self.old_isr.is_empty() && self.new_isr.len() == 1;
-        let joined = added.filter(move |_| !is_election);
+        let joined = added.filter(|_| !self.is_election);
         left.map(|&id| (id, MembershipChange::Left))
             .chain(joined.map(|&id| (id, MembershipChange::Joined)))
     }
@@ -821,6 +822,7 @@ impl LoggedHistory {
             status,
             offsets: offsets.clone(),
             is_implied: false,
+            is_election: false,
             epoch: None,
         });
     }
@@ -1106,6 +1108,14 @@ impl LoggedHistory {
             .open_proposal
             .take_if(|&mut open| self.changes[open].old_isr != *isr);
 
+        // The end of a reassignment can also replace the whole ISR, but it removes the old members from the replicas.
+        let is_unclean = |state: &State| {
+            let keeps_replicas = |replicas: &Ids| old_isr.iter().all(|id| replicas.contains(id));
+            state.author != Author::Leader && state.replicas.as_ref().is_none_or(keeps_replicas)
+        };
+        let is_election = matches!(isr[..], [only] if !old_isr.contains(&only))
+            && (old_isr.is_empty() || state.is_some_and(is_unclean));
+
         partition.cursor.changes.push(self.changes.len());
         self.changes.push(LoggedIsrChange {
             time_ms: entry.time(),
@@ -1118,6 +1128,7 @@ impl LoggedHistory {
             status: IsrChangeStatus::Confirmed,
             offsets: Offsets::default(),
             is_implied: state.is_none(),
+            is_election,
             epoch: state.and_then(|state| state.partition_epoch),
         });
         Some(self.changes.len() - 1)

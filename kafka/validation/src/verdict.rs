@@ -203,7 +203,7 @@ impl<'a> RequiredEvents<'a> {
     /// Returns the metrics and the checks of a run.
     pub fn judge(&self, run: &RealRun) -> RunRecord {
         let steps = Steps::of(run);
-        let summary = self.summarise(run, &steps);
+        let summary = self.summarise(run);
         let mut missed = self.missed_faults(run);
         let disturbances = &run.recording.disturbances;
         let exits = self.unpredicted_exits(run);
@@ -263,7 +263,7 @@ impl<'a> RequiredEvents<'a> {
     /// Gives a real run the summary of a simulated one, so that the same checks apply.
     ///
     /// The simulation supplies only reasons for which a check is not tested.
-    fn summarise(&self, run: &RealRun, steps: &Steps) -> RunSummary {
+    fn summarise(&self, run: &RealRun) -> RunSummary {
         let simulated = &self.simulated;
         let records = run.findings.records;
         let acknowledged = (records.kept + records.lost).saturating_sub(records.stored);
@@ -307,7 +307,7 @@ impl<'a> RequiredEvents<'a> {
             history.excuse_recovery(Recovery::FaultActive);
         }
 
-        count_changes(&mut summary, run, steps);
+        count_changes(&mut summary, run);
         summary
     }
 
@@ -425,27 +425,27 @@ fn keep_common(
 }
 
 /// Fills the metrics about elections and ISR changes. A *flap* is the return of a replica that had left.
-fn count_changes(summary: &mut RunSummary, run: &RealRun, steps: &Steps) {
+fn count_changes(summary: &mut RunSummary, run: &RealRun) {
     let elections = changes(run).filter(|(_, [old, new])| old.leader != new.leader);
     summary.leader_changes = elections.count() as u64;
 
     let mut outside = BTreeSet::new();
-    for timed in &steps.all {
-        match timed.step {
-            ControllerChange::Left(id) => {
-                let was_inside = outside.insert((timed.partition, id));
-                if was_inside {
-                    summary.isr_shrinks += 1;
-                }
-            }
-            ControllerChange::Joined(id) => {
+    for (partition, [old, new]) in changes(run) {
+        for &id in old.isr.iter().filter(|id| !new.isr.contains(id)) {
+            let was_inside = outside.insert((partition, id));
+            summary.isr_shrinks += u64::from(was_inside);
+        }
+
+        // As in a simulation, an unclean election that replaces the ISR counts only as a shrink.
+        let is_replaced = !old.isr.is_empty()
+            && old.isr.iter().all(|id| !new.isr.contains(id))
+            && old.replicas == new.replicas;
+        for &id in new.isr.iter().filter(|id| !old.isr.contains(id)) {
+            let had_left = outside.remove(&(partition, id));
+            if !is_replaced {
                 summary.isr_expands += 1;
-                let had_left = outside.remove(&(timed.partition, id));
-                if had_left {
-                    summary.flaps += 1;
-                }
+                summary.flaps += u64::from(had_left);
             }
-            ControllerChange::Elected(_) => {}
         }
     }
 

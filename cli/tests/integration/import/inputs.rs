@@ -582,3 +582,22 @@ fn a_key_with_a_wrong_start_gets_a_suggestion() {
             .err_has(&format!("did you mean \"{meant}\"?"));
     }
 }
+
+#[test]
+fn logs_counts_a_new_replica_as_an_addition_but_not_an_unclean_leader() {
+    let lab = lab();
+    for (kind, replicas, has_joined) in [
+        ("UNCLEAN partition", "", false),
+        ("partition", "replicas: [2, 1] -> [2], ", true),
+    ] {
+        let line = format!(
+            "[2026-04-07 08:12:45,300] INFO {kind} change for t-0 with topic ID q3JmW0c1TzeX7nVb5uKd2A: \
+             {replicas}isr: [1] -> [2], leader: 1 -> 2, leaderEpoch: 0 -> 1, partitionEpoch: 1 -> 2 \
+             (org.apache.kafka.controller.ReplicationControlManager)\n"
+        );
+        lab.write("elected.log", line);
+        let got = lab.run_line("isrlab logs elected.log").code(0);
+        assert_eq!(got.out.contains("1 ISR addition"), has_joined);
+        got.out_has("1 ISR removal");
+    }
+}
