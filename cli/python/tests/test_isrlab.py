@@ -194,7 +194,7 @@ class Package(unittest.TestCase):
             Path("-mine.toml").write_text(isrlab.tomli_w.dumps(MIRRORED), "utf-8")
             result = isrlab.replay("-mine.toml", rule="-1 + end_offset - lro", out="-out")
             self.assertIn("custom", set(result.table("formulas")["formula"]))
-            self.assertIn("--rule='-1 + end_offset - lro'", result.data["command"])
+            self.assertIn('--rule="-1 + end_offset - lro"', result.data["command"])
 
     def test_the_program_is_found_where_the_installer_put_it(self):
         """The layout is that of `pip install --user`."""

@@ -135,9 +135,9 @@ impl Lab {
     }
 }
 
-/// Splits a command line at spaces. A text in quotes is one word. Commands that are printed on Windows have double ones.
+/// Splits a command line at spaces. A text in quotes is one word.
 pub(crate) fn split_words(line: &str) -> impl Iterator<Item = &str> {
-    let quotes: &[char] = if cfg!(windows) { &['\'', '"'] } else { &['\''] };
+    let quotes = ['\'', '"'];
     let mut open = None;
     let words = line.split(move |c: char| {
         if open == Some(c) {
@@ -148,9 +148,8 @@ pub(crate) fn split_words(line: &str) -> impl Iterator<Item = &str> {
         c.is_whitespace() && open.is_none()
     });
     words.filter(|word| !word.is_empty()).map(move |word| {
-        word.strip_prefix(quotes)
-            .and_then(|rest| rest.strip_suffix(quotes))
-            .unwrap_or(word)
+        let inner = |quote| word.strip_prefix(quote)?.strip_suffix(quote);
+        quotes.into_iter().find_map(inner).unwrap_or(word)
     })
 }
 

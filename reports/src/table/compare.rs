@@ -131,7 +131,7 @@ enum Values {
     Differ(String),
 }
 
-/// Whether two fields of a column agree. A command has the quotes of the platform that wrote it.
+/// Whether two fields of a column agree. Earlier versions wrote commands with other quotes.
 fn is_same(column: &[u8], stored: Option<&[u8]>, again: Option<&[u8]>) -> bool {
     let unquoted = |field: &[u8]| {
         let bytes = field.iter().copied();

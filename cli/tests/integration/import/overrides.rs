@@ -81,10 +81,10 @@ fn the_manifest_makes_the_folder_again() {
         .code(0);
     let manifest: serde_json::Value = serde_json::from_str(&lab.read("a/manifest.json")).unwrap();
     let command = manifest["command"].as_str().unwrap();
-    let wanted = "isrlab replay 'my small.toml' --profile post-4485 --set producer.p.acks=1 --set duration=2s --seed 7 --seeds 2";
+    let wanted = "isrlab replay \"my small.toml\" --profile post-4485 --set producer.p.acks=1 --set duration=2s --seed 7 --seeds 2";
     assert_eq!(command, wanted);
     assert_eq!(lab.json("a/plan.json")["layers"][0]["text"], SMALL);
-    let again = command.replace("'my small.toml'", "my_small.toml");
+    let again = command.replace("\"my small.toml\"", "my_small.toml");
     std::fs::rename(lab.path("my small.toml"), lab.path("my_small.toml")).unwrap();
     lab.run_line(&format!("{again} --out b")).code(0);
     // The scenario's name is in every row; all else must be the same.

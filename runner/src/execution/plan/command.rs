@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Layer, LayerKind};
 use isrlab_sim::engine::SimDuration;
-use itertools::Itertools;
 
 use super::{Plan, Seeds};
 use crate::execution::slashes::typed_path;
@@ -222,44 +221,24 @@ pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> S
         .collect()
 }
 
-/// Quotes a word for the shell of this platform, if it needs that.
+/// Quotes a word of a command, if it needs that.
+///
+/// Result files hold commands, so the quotes must not depend on the platform. Double quotes work in POSIX shells, cmd
+/// and PowerShell. A word that a shell would change between them gets single quotes, which cmd does not know.
 pub fn quoted(word: &str) -> String {
-    let shell = if cfg!(windows) {
-        Shell::Windows
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
+    // zsh replaces a word that starts with `=`, and PowerShell one that starts with `@`.
+    if !word.is_empty() && !word.starts_with(['=', '@']) && word.chars().all(plain) {
+        return word.to_owned();
+    }
+
+    // An interactive shell looks for `!` in its history, except in `!=`.
+    let is_expanded = word.replace("!=", "").contains(['"', '$', '`', '!']);
+    let has_escape = word.contains(r"\\") || word.contains("\\\n") || word.ends_with('\\');
+    if is_expanded || has_escape {
+        format!("'{}'", word.replace('\'', r"'\''"))
     } else {
-        Shell::Posix
-    };
-    shell.quote(word)
-}
-
-/// The rules by which a command line is split into arguments.
-#[derive(Clone, Copy)]
-pub(super) enum Shell {
-    Posix,
-    /// cmd or PowerShell, and then the program's own parser.
-    Windows,
-}
-
-impl Shell {
-    pub(super) fn quote(self, word: &str) -> String {
-        let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
-        // zsh replaces a word that starts with `=`.
-        if !word.is_empty() && !word.starts_with('=') && word.chars().all(plain) {
-            return word.to_owned();
-        }
-
-        match self {
-            Shell::Posix => format!("'{}'", word.replace('\'', r"'\''")),
-            Shell::Windows => {
-                // Backslashes escape each other only before a quote, and a quote follows each part.
-                let mut parts = word.split('"').map(|part| {
-                    let backslashes = &part[part.trim_end_matches('\\').len()..];
-                    format!("{part}{backslashes}")
-                });
-                // cmd would end the quoted text at `\"`, and then obey a `>` or `&`. So a quote is doubled instead.
-                format!("\"{}\"", parts.join("\"\""))
-            }
-        }
+        format!("\"{word}\"")
     }
 }
 
@@ -268,18 +247,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_are_quoted_for_each_shell() {
-        for (word, posix, windows) in [
-            ("linger.ms=10s", "linger.ms=10s", "linger.ms=10s"),
-            ("my file.toml", "'my file.toml'", r#""my file.toml""#),
-            ("it's", r"'it'\''s'", r#""it's""#),
-            ("", "''", r#""""#),
-            (r#"x="a>b""#, r#"'x="a>b"'"#, r#""x=""a>b""""#),
-            (r"a\b c\", r"'a\b c\'", r#""a\b c\\""#),
-            (r#"a\"b"#, r#"'a\"b'"#, r#""a\\""b""#),
-        ] {
-            assert_eq!(Shell::Posix.quote(word), posix);
-            assert_eq!(Shell::Windows.quote(word), windows);
+    fn words_are_quoted_for_as_many_shells_as_possible() {
+        assert_eq!(quoted("linger.ms=10s"), "linger.ms=10s");
+        for word in ["", "my file.toml", "it's", "@a", "a != 0", r"C:\a b"] {
+            assert_eq!(quoted(word), format!("\"{word}\""));
         }
+        for word in [r#"x="a""#, "$a", "`a`", "!a", r"\\a", r"a\"] {
+            assert_eq!(quoted(word), format!("'{word}'"));
+        }
+        assert_eq!(quoted("it's $a"), r"'it'\''s $a'");
     }
 }

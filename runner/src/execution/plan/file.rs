@@ -4,7 +4,6 @@ use isrlab_scenarios::Provenance;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::command::Shell;
 use super::{Plan, StoredPlan, invalid};
 use crate::RunError;
 
@@ -78,8 +77,9 @@ impl Plan {
         plan.reference = if has_first_format {
             // The command names a file or a built-in scenario, unless it searched random clusters.
             let names = [plan.reference.as_str(), plan.scenario.name()];
-            let is_named =
-                |name: &&str| command.contains(&format!(" {} ", Shell::Posix.quote(name)));
+            let is_named = |name: &&str| {
+                command.contains(&format!(" {name} ")) || command.contains(&format!(" '{name}' "))
+            };
             let named = names.into_iter().find(is_named);
             named.unwrap_or_default().to_owned()
         } else {
