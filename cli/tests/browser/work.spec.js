@@ -414,7 +414,7 @@ test("a file can be opened again, and gives the command its name", async ({ serv
   const page = await open(serverUrl);
   const text = await editor(page).inputValue();
   await openFile(page, "my orders.toml", text.replaceAll("\n", "\r\n"));
-  await expect(page.locator("#command")).toContainText("replay 'my orders.toml'");
+  await expect(page.locator("#command")).toContainText('replay "my orders.toml"');
   // The browser reports no change if the field still has the file.
   await expect(page.locator("#open")).toHaveValue("");
   await addFault(page, 30, 1);
