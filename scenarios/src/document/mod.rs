@@ -60,7 +60,7 @@ pub(crate) struct Location {
     schema: SchemaNode,
     /// The values of a table, in its order. Empty for other types.
     pub entries: Vec<Location>,
-    /// The elements of an array. Empty for other types.
+    /// The elements of an array. Empty for other types. Listed arrivals may have only their first.
     pub elements: Vec<Location>,
 }
 
@@ -300,7 +300,17 @@ impl Location {
 
     /// Fails unless the array under `key` has `count` elements. An absent key has none.
     pub(crate) fn require_length(&self, key: &str, count: usize) -> Result<(), Problem> {
-        match self.entry(key).elements.len() {
+        self.compare_length(key, self.entry(key).elements.len(), count)
+    }
+
+    /// Fails unless `length`, which the array under `key` has, equals `count`.
+    pub(crate) fn compare_length(
+        &self,
+        key: &str,
+        length: usize,
+        count: usize,
+    ) -> Result<(), Problem> {
+        match length {
             length if length == count => Ok(()),
             length => self.refuse(
                 key,

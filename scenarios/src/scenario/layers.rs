@@ -79,9 +79,12 @@ impl Scenario {
     pub(crate) fn runs_like(&self, layers: Vec<Layer>) -> bool {
         // Expectations are not compared. `Runs::Changed` drops a built-in scenario's expectations, so it loads even if
         // they no longer fit the new layers.
-        let Ok(other) = &self.reload(layers, Runs::Changed) else {
-            return false;
-        };
+        self.reload(layers, Runs::Changed)
+            .is_ok_and(|other| self.has_runs_of(&other))
+    }
+
+    /// Whether `other` has the same runs as this scenario, and allows the same violations.
+    fn has_runs_of(&self, other: &Scenario) -> bool {
         let file = self.file();
         let other_file = other.file();
 
@@ -133,7 +136,9 @@ impl Scenario {
         } else {
             Runs::Unchanged
         };
-        self.reload(self.layers_with(layers), runs)
+        let key = (layers.clone().map(|layer| layer.text).collect(), runs);
+        self.cells
+            .get_or_load(key, || self.reload(self.layers_with(layers), runs))
     }
 
     /// Adds the files that the values of `axes` name to the [inputs](Scenario::inputs). So all cells share one
@@ -159,9 +164,9 @@ impl Scenario {
     /// Returns the index of the value of `axis` that the scenario has without a sweep.
     /// Returns `None` unless exactly one value leaves its runs unchanged.
     pub fn own_value(&self, axis: &Axis) -> Option<usize> {
-        let unchanged = axis.values().iter().positions(|value| {
-            let layer = Layer::of_override(LayerKind::Vary, axis.key(), value.text());
-            self.runs_like(self.layers_with([layer]))
+        let unchanged = (0..axis.values().len()).filter(|&index| {
+            let cell = self.at(&[(axis, index)]);
+            cell.is_ok_and(|cell| self.has_runs_of(&cell))
         });
         unchanged.exactly_one().ok()
     }

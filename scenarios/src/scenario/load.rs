@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use super::cells::Cells;
 use super::file_kind::FileKind;
 use super::{Runs, Scenario, ScenarioInput, Selection, is_demonstration};
 use crate::build::{Blueprint, InputFile, InputFiles, Origin, supported};
@@ -201,10 +202,14 @@ impl Scenario {
             generated_layer: None,
             ..self.input.clone()
         };
+        let scenario = match self.read_with_own_lists(&input.sources) {
+            Some(document) => input.build(Ok(document), origin),
+            None => input.load(origin),
+        };
         Ok(Scenario {
             written_compare: self.written_compare.clone(),
             own_profiles: self.own_profiles.clone(),
-            ..input.load(origin)?
+            ..scenario?
         })
     }
 }
@@ -288,6 +293,7 @@ impl ScenarioInput {
             written_compare: blueprint.listed.clone(),
             own_profiles: blueprint.compare.clone(),
             blueprint: Arc::new(blueprint),
+            cells: Cells::default(),
         })
     }
 }

@@ -3,12 +3,14 @@
 //! A scenario keeps the text of each [`Layer`], which is a file or an override. To add a layer, it loads all layers
 //! again.
 
+mod cells;
 pub(crate) mod changes;
 mod expected;
 mod export;
 pub(crate) mod file_kind;
 pub(crate) mod keys;
 mod layers;
+mod listed;
 pub(crate) mod load;
 pub(crate) mod provenance;
 pub(crate) mod rule_file;
@@ -25,6 +27,7 @@ use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::summary::Subset;
 use itertools::Itertools;
 
+use self::cells::Cells;
 use crate::allow::unused::UnusedSetting;
 use crate::build::rules::{self, OwnRule, ProfileError};
 use crate::build::{Blueprint, InputFile, InputFiles, check_formula_names};
@@ -39,7 +42,7 @@ use crate::text::source::Sources;
 
 /// Whether new layers change what is simulated. If so, a [demonstration](Scenario::is_demonstration) drops its
 /// expectations.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Runs {
     Changed,
     Unchanged,
@@ -90,6 +93,8 @@ pub struct Scenario {
     written_compare: Vec<Profile>,
     /// The profiles that the file runs without any option: those of `compare`, and those of its own rules.
     own_profiles: Vec<Profile>,
+    /// The results of [`Scenario::at`] so far.
+    cells: Cells,
 }
 
 /// Everything that is needed to load a scenario again with other layers.
@@ -179,6 +184,7 @@ impl Scenario {
     #[must_use]
     pub fn select(mut self, selection: Selection) -> Scenario {
         self.input.selection = selection;
+        self.cells = Cells::default();
         self
     }
 

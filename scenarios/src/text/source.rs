@@ -57,6 +57,13 @@ impl SourceSpan {
     pub(crate) fn is_override(self) -> bool {
         self.start >= OVERRIDES_START
     }
+
+    /// Returns the bytes of this array from the end of its `first` element to its closing bracket; `None` unless both
+    /// are in the text of a file.
+    pub(crate) fn rest_of_array(self, first: SourceSpan) -> Option<Range<usize>> {
+        let is_inside = self.start < first.start && first.end < self.end;
+        (is_inside && !self.is_override()).then(|| first.end..self.end - "]".len())
+    }
 }
 
 /// The layers of a scenario; at least one. Each has its own range of offsets, so a span identifies its layer.

@@ -1,6 +1,6 @@
 //! The axes of a sweep, and the cells that expectations apply to.
 
-use isrlab_scenarios::{Axis, Scenario};
+use isrlab_scenarios::{Axis, Scenario, Selection};
 
 const TEXT: &str = r#"
 title = "t"
@@ -145,4 +145,55 @@ fn wrong_values_are_found_in_their_cell() {
         "{}",
         at("link.follower.latency=fast")
     );
+}
+
+const LISTED: &str = r#"
+title = "t"
+duration = "1s"
+brokers = 1
+topic = [{ name = "t", replication.factor = 1 }]
+
+[[producer]]
+name = "p"
+arrivals.kind = "recorded"
+arrivals.times = [
+    "1ms", # größer
+    "2ms",
+    "3ms",
+]
+arrivals.records = [4, 5, 6]
+acks = 1
+"#;
+
+#[test]
+fn a_cell_with_listed_arrivals_equals_a_file_with_its_value() {
+    let scenario = Scenario::parse(LISTED, "t.toml").unwrap();
+    for (key, old, new) in [
+        ("duration", r#""1s""#, r#""2s""#),
+        ("producer.p.arrivals.records", "[4, 5, 6]", "[7, 8, 9]"),
+    ] {
+        let changed = scenario.with_overrides(&[(key, new)]).unwrap();
+        let changed_twice = changed.with_overrides(&[("producer.p.acks", "1")]).unwrap();
+        let written = Scenario::parse(&LISTED.replace(old, new), "t.toml").unwrap();
+        assert_eq!(changed.file(), written.file(), "{key}");
+        assert_eq!(changed_twice.file(), written.file(), "{key}");
+    }
+
+    let shorter = scenario.with_overrides(&[("producer.p.arrivals.records", "[7]")]);
+    assert!(shorter.unwrap_err().to_string().contains("3 elements"));
+}
+
+#[test]
+fn a_kept_cell_has_the_profiles_of_a_new_selection() {
+    let scenario = Scenario::parse(TEXT, "t.toml").unwrap();
+    let axes = axes(&scenario);
+    let profile_of = |scenario: &Scenario| {
+        let cell = scenario.at(&[(&axes[0], 0)]).unwrap();
+        cell.selected()[0].name().to_owned()
+    };
+    assert_eq!(profile_of(&scenario), "pre-4485");
+
+    let other = Selection::Given(vec![scenario.profile("post-4485").unwrap()]);
+    assert_eq!(profile_of(&scenario.clone().select(other)), "post-4485");
+    assert_eq!(profile_of(&scenario), "pre-4485");
 }

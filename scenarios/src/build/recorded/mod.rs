@@ -280,8 +280,8 @@ impl InputFiles {
 fn listed_arrivals(table: &Arrivals, at: &Location) -> Result<Vec<RecordedArrival>, Problem> {
     let times = table.times.as_deref().unwrap_or_default();
     check_order(times, PartialOrd::le, at.entry("times"))?;
-    if table.records.is_some() {
-        at.require_length("records", times.len())?;
+    if let Some(records) = &table.records {
+        at.compare_length("records", records.len(), times.len())?;
     }
 
     let arrivals = times.iter().enumerate().map(|(index, at)| RecordedArrival {
