@@ -3,6 +3,7 @@
 //! Text from logs and scenarios can contain terminal control codes, and commands for GitHub Actions.
 //! This module escapes them in all that it prints.
 
+use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,20 +57,22 @@ impl Error {
 }
 
 /// Escapes control codes and workflow commands. GitHub obeys `::` at the start of a line, and `##[` anywhere.
-fn escape(text: &str) -> String {
+fn escape(text: &str) -> Cow<'_, str> {
+    let printable = printable::escape(text);
+    // A trace is long, and rarely needs a copy.
+    if !printable.contains("::") && !printable.contains("##[") {
+        return printable;
+    }
+
     let mut escaped = String::with_capacity(text.len());
-    for line in printable::escape(text).split_inclusive('\n') {
+    for line in printable.split_inclusive('\n') {
         if line.trim_start().starts_with("::") {
             escaped += &line.replacen(':', "\\u003a", 1);
         } else {
             escaped += line;
         }
     }
-    // A trace is long, and the search for one character is much faster.
-    if escaped.contains('#') {
-        escaped = escaped.replace("##[", "##\\u005b");
-    }
-    escaped
+    escaped.replace("##[", "##\\u005b").into()
 }
 
 static IS_PRINTING: AtomicBool = AtomicBool::new(false);
@@ -87,19 +90,9 @@ fn write_stdout(text: &str) -> io::Result<()> {
     written
 }
 
-/// Standard output, with control codes escaped. Each write must consist of whole characters.
-pub(crate) struct Stdout;
-
-impl Write for Stdout {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let text = String::from_utf8_lossy(bytes);
-        write_stdout(&escape(&text))?;
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        io::stdout().flush()
-    }
+/// Prints whole lines of a long result, which has more to come.
+pub(crate) fn lines(text: &str) -> io::Result<()> {
+    write_stdout(&escape(text))
 }
 
 /// Prints a result and returns `code`, or [`ExitCode::Inconclusive`] if printing fails.

@@ -4,7 +4,7 @@
 //! only *changes*, such as elections and ISR changes, and not the frequent events such as messages.
 
 use std::cell::Cell;
-use std::io::{BufWriter, ErrorKind, Write};
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
@@ -24,6 +24,8 @@ use crate::{interrupt, paths};
 
 /// The most accepted names that an error lists.
 const NAMES_MAX: usize = 12;
+/// Lines are written when they have this size, which fits into a pipe.
+const PENDING_BYTES_MAX: usize = 32 << 10;
 
 #[derive(Debug, Args)]
 #[command(mut_arg("profile", |arg| arg.action(clap::ArgAction::Set).help("The profile of the run, such as kafka-3.9 or pre-4485 [default: that of the first --rule, or else the scenario's first]")))]
@@ -156,8 +158,9 @@ impl Run {
 
         let mut tracer = Tracer::new(&self.spec, filter, &mut forward_line);
         let mut keep_going = |now: SimTime| {
-            let seconds = now.as_secs();
-            crate::progress::set_activity(format!("tracing, at {seconds} s of virtual time"));
+            let end = self.spec.end_of_load();
+            let percent = 100.0 * now.min(end).as_nanos() as f64 / end.as_nanos() as f64;
+            crate::progress::set_activity(format!("tracing, {percent:.0} % done"));
             wants_more.get() && !interrupt::is_caught()
         };
         let summary = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)? {
@@ -313,9 +316,9 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
 
     let path = args.file();
     let mut file = path.map(AtomicFile::create).transpose()?;
-    let out: &mut dyn Write = match &mut file {
-        Some(file) => file,
-        None => &mut BufWriter::new(output::Stdout),
+    let mut write_lines = |text: &str| match &mut file {
+        Some(file) => file.write_all(text.as_bytes()),
+        None => output::lines(text),
     };
 
     let diagram = Diagram::new(&run.spec, filter);
@@ -329,18 +332,28 @@ fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Res
 
     let mut write_result = Ok(());
     let mut lines = 0_u64;
+    let mut pending = String::new();
     let traced = run.trace(filter, |line| {
         lines += 1;
-        let text = match args.format {
-            // The header comes with the first line, so an empty trace has none.
-            TraceFormat::Text if lines == 1 => header.clone() + &diagram.line(&line),
-            TraceFormat::Text => diagram.line(&line),
-            TraceFormat::Jsonl => line.json(),
-        };
-        write_result = writeln!(out, "{text}");
+        match args.format {
+            TraceFormat::Text => {
+                // The header comes with the first line, so an empty trace has none.
+                if lines == 1 {
+                    pending += &header;
+                }
+                diagram.push_line(&mut pending, &line);
+            }
+            TraceFormat::Jsonl => pending += &line.json(),
+        }
+        pending.push('\n');
+
+        if pending.len() >= PENDING_BYTES_MAX {
+            write_result = write_lines(&pending);
+            pending.clear();
+        }
         write_result.is_ok()
     });
-    if let Err(error) = write_result.and_then(|()| out.flush())
+    if let Err(error) = write_result.and_then(|()| write_lines(&pending))
         && error.kind() != ErrorKind::BrokenPipe
     {
         let path = path.unwrap_or(Path::new("standard output"));

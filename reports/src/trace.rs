@@ -4,11 +4,12 @@
 //! [`Line::json`] or a [`Diagram`] formats the line. A *change* is a rare event, such as an election or a fault,
 //! as opposed to messages and records.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use isrlab_runner::layout::Layout;
-use isrlab_scenarios::printable::one_line;
+use isrlab_scenarios::printable::{is_printable_ascii, one_line};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{
     BrokerChangeKind, Change, Evaluation, Event, Evidence, Interest, IsrAuthor, Observer,
@@ -28,6 +29,7 @@ const COLUMN_CHARS: usize = 6;
 /// The widths of the time and of the kind. A longer text shifts the rest of its line.
 const TIME_CHARS: usize = 14;
 const KIND_CHARS: usize = 17;
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
 /// Most lines are shorter than this, so that their text need not grow.
 const LINE_BYTES_RESERVED: usize = 384;
 
@@ -351,11 +353,11 @@ fn subject(event: &Event<'_>, description: &Description) -> Option<Node> {
     }
 }
 
-fn label(node: &Node) -> String {
+fn label(node: &Node) -> Cow<'_, str> {
     match node {
-        Node::Broker(id) => ["b", itoa::Buffer::new().format(*id)].concat(),
-        Node::Client(name) => name.clone(),
-        Node::Controller | Node::Voter(_) => "ctrl".to_owned(),
+        Node::Broker(id) => ["b", itoa::Buffer::new().format(*id)].concat().into(),
+        Node::Client(name) => name.into(),
+        Node::Controller | Node::Voter(_) => "ctrl".into(),
     }
 }
 
@@ -441,62 +443,71 @@ impl Diagram {
             .iter()
             .map(|node| format!("{:COLUMN_CHARS$.1$}", label(node), COLUMN_CHARS - 1));
         let labels = one_line(&labels.collect::<String>());
-        let headings = self.row("time in s", &labels, "kind", "fields");
-        format!("● happens, ○┄▷ a message is sent, ├─▶ it arrives\n\n{headings}")
+        let mut headings = format!("{:>TIME_CHARS$}  {labels}", "time in s");
+        self.pad(&mut headings, labels.chars().count(), self.nodes_chars());
+        format!(
+            "● happens, ○┄▷ a message is sent, ├─▶ it arrives\n\n{headings}{:KIND_CHARS$} fields",
+            "kind"
+        )
     }
 
-    /// Formats one event, without a line break.
-    pub fn line(&self, line: &Line) -> String {
-        let time = format!(
-            "{}.{:09}",
-            line.at.as_secs(),
-            line.at.as_nanos() % 1_000_000_000
-        );
+    /// Appends one event, without a line break. A trace has millions, so this avoids `format!` and copies.
+    pub fn push_line(&self, out: &mut String, line: &Line) {
+        let mut digits = itoa::Buffer::new();
+        let seconds = digits.format(line.at.as_secs());
+        self.pad(out, seconds.len() + ".000000000".len(), TIME_CHARS);
+        out.push_str(seconds);
+        out.push('.');
+        // A leading 1 keeps the zeros of the fraction.
+        let fraction = digits.format(NANOS_PER_SECOND + line.at.as_nanos() % NANOS_PER_SECOND);
+        out.push_str(&fraction[1..]);
+        out.push_str("  ");
+
+        let drawn_chars = self.draw(out, &line.place);
+        self.pad(out, drawn_chars, self.nodes_chars());
+
+        let kind = &line.description.kind;
+        out.push_str(kind);
+        self.pad(out, kind.chars().count(), KIND_CHARS);
+        out.push(' ');
+
         let empty = match line.place {
             Place::At(_) => Empty::Shown,
             Place::Message { .. } => Empty::Omitted,
         };
-        let mut fields = String::with_capacity(LINE_BYTES_RESERVED);
-        push_fields(&mut fields, &line.description.fields, empty);
+        let start = out.len();
+        push_fields(out, &line.description.fields, empty);
+        out.truncate(out.trim_end().len());
 
         // Names in a scenario may contain line breaks.
-        let fields = one_line(fields.trim_end());
-        self.row(
-            &time,
-            &self.draw(&line.place),
-            &line.description.kind,
-            &fields,
-        )
+        if let Some(fields) = out.get(start..)
+            && !is_printable_ascii(fields)
+        {
+            let fields = one_line(fields);
+            out.replace_range(start.., &fields);
+        }
     }
 
-    /// Aligns the four parts of a line. The widths of `format!` would add each space by itself, which is slow.
-    fn row(&self, time: &str, nodes: &str, kind: &str, fields: &str) -> String {
-        let nodes_chars = if self.columns.is_empty() {
-            4 * COLUMN_CHARS
-        } else {
-            self.columns.len() * COLUMN_CHARS
+    /// Returns the width of the columns of all nodes.
+    fn nodes_chars(&self) -> usize {
+        match self.columns.len() {
+            0 => 4 * COLUMN_CHARS,
+            count => count * COLUMN_CHARS,
+        }
+    }
+
+    /// Appends the spaces that a text of `chars` characters needs to fill `width`.
+    fn pad(&self, out: &mut String, chars: usize, width: usize) {
+        out.push_str(&self.spaces[..width.saturating_sub(chars)]);
+    }
+
+    /// Draws the mark or the arrow of an event across the columns, and returns the number of its characters.
+    /// Nodes without a column are named instead.
+    fn draw(&self, out: &mut String, place: &Place) -> usize {
+        let mut name = |text: String| {
+            out.push_str(&one_line(&text));
+            text.chars().count()
         };
-        let padding =
-            |text: &str, width: usize| &self.spaces[..width.saturating_sub(text.chars().count())];
-
-        let mut row = [
-            padding(time, TIME_CHARS),
-            time,
-            "  ",
-            nodes,
-            padding(nodes, nodes_chars),
-            kind,
-            padding(kind, KIND_CHARS),
-            " ",
-            fields,
-        ]
-        .concat();
-        row.truncate(row.trim_end().len());
-        row
-    }
-
-    /// Draws the mark or the arrow of an event across the columns. Nodes without a column are named instead.
-    fn draw(&self, place: &Place) -> String {
         let position =
             |node| Some(self.columns.iter().position(|column| column == node)? * COLUMN_CHARS);
         let mut cells = [' '; COLUMNS_MAX * COLUMN_CHARS];
@@ -509,7 +520,7 @@ impl Diagram {
             Place::At(None) => {}
             Place::At(Some(node)) => match position(node) {
                 Some(at) => cells[at] = '●',
-                None => return one_line(&label(node)),
+                None => return name(label(node).into()),
             },
             Place::Message {
                 from,
@@ -523,7 +534,7 @@ impl Diagram {
                 };
                 let (Some(tail), Some(head)) = (position(from), position(to)) else {
                     let (_, tip) = arrow.rightwards;
-                    return one_line(&format!(
+                    return name(format!(
                         "{} {}{tip} {}",
                         label(from),
                         arrow.shaft,
@@ -542,9 +553,8 @@ impl Diagram {
             }
         }
 
-        let mut drawing = String::with_capacity(size_of_val(cells));
-        drawing.extend(&*cells);
-        drawing
+        out.extend(&*cells);
+        cells.len()
     }
 }
 

@@ -290,8 +290,10 @@ def trace(scenario: Scenario, **options: Any) -> Any:
     """
     import pandas
 
-    lines = _output("trace", scenario, **options, format="jsonl").split("\n")
-    return pandas.DataFrame(json.loads(line) for line in lines if line)
+    lines = _output("trace", scenario, **options, format="jsonl")
+    # As one array, the events are parsed in one call and share their keys.
+    events = json.loads("[" + lines.rstrip().replace("\n", ",") + "]")
+    return pandas.DataFrame(events)
 
 
 def show(name: str) -> str:

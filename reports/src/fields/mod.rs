@@ -163,7 +163,12 @@ impl Namer<'_> {
         Some(match field {
             "partition" | "partitions" | "forgotten" => {
                 self.found.partitions.push(index);
-                partitions.get(index)?.to_string().into()
+                // The same text as `to_string`, which takes several times as long.
+                let name = partitions.get(index)?;
+                let mut digits = itoa::Buffer::new();
+                [&name.topic, "-", digits.format(name.number)]
+                    .concat()
+                    .into()
             }
             "slot" => {
                 // A slot belongs to the partition that was named last.

@@ -11,11 +11,27 @@ fn is_unprintable(c: char) -> bool {
         || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
 }
 
-/// A quick test that most text passes. It has no early exit, so the compiler tests many bytes in one instruction.
-fn is_printable_ascii(text: &str) -> bool {
+/// Whether `text` has only printable ASCII, as most does. The test has no early exit, so one instruction tests many bytes.
+pub fn is_printable_ascii(text: &str) -> bool {
     let is_printable = |byte| matches!(byte, b' '..=b'~');
     text.bytes()
         .fold(true, |all, byte| all & is_printable(byte))
+}
+
+/// Like [`is_printable_ascii`], a quick test. It also passes the line ends and the drawings of a trace.
+fn may_need_escape(text: &str) -> bool {
+    let is_control = |byte: u8| (byte < b' ') & (byte != b'\n') & (byte != b'\t') | (byte == 0x7f);
+    // In UTF-8, each of the other unprintable characters starts with one of these pairs.
+    let is_suspect = |(&first, &second): (&u8, &u8)| {
+        (first == 0xc2) & (second < 0xa0)
+            | (first == 0xe2) & (second < 0x82)
+            | (first == 0xef) & (second == 0xbf)
+    };
+
+    let bytes = text.as_bytes();
+    let pairs = bytes.iter().zip(bytes.get(1..).unwrap_or_default());
+    text.bytes().fold(false, |any, byte| any | is_control(byte))
+        || pairs.fold(false, |any, pair| any | is_suspect(pair))
 }
 
 /// Writes control characters and bidirectional overrides as escapes, such as `\u001b`. Tabs and line ends stay.
@@ -23,7 +39,7 @@ fn is_printable_ascii(text: &str) -> bool {
 /// JSON has the same escapes, so a JSON document keeps its meaning.
 pub fn escape(text: &str) -> Cow<'_, str> {
     let needs_escape = |c: char| is_unprintable(c) && !matches!(c, '\n' | '\t');
-    if !text.contains(needs_escape) {
+    if !may_need_escape(text) || !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
 
@@ -81,6 +97,15 @@ mod tests {
             "ä\\u001b[2J\\u009b\\u007f\\u202e\\u2066\\u000d✓\t\r\n"
         );
         assert_eq!(one_line(HOSTILE), "ä�[2J���� ✓   ");
+    }
+
+    #[test]
+    fn the_quick_test_misses_no_character() {
+        for c in (char::MIN..=char::MAX).filter(|&c| is_unprintable(c)) {
+            let stays = matches!(c, '\n' | '\t');
+            assert_eq!(may_need_escape(&c.to_string()), !stays, "{c:?}");
+        }
+        assert!(!may_need_escape("· ● ○┄▷ ├─▶\n"));
     }
 
     #[test]
