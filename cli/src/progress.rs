@@ -3,11 +3,12 @@
 //! Work that knows how far it is updates a [`Display`]. During all other work, [`watch`] prints the current *activity*,
 //! as in `still reading the logs (13 s)`. So no command is silent for long.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, Once};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle, WeakProgressBar};
-use isrlab_runner::{ClassicsProgress, Control, PlanProgress, Repeating};
+use isrlab_runner::{ClassicsProgress, Control, Plan, PlanProgress, Repeating, RunError};
 
 /// The layout of a bar with a message, for [`Display::new`].
 pub(crate) const BAR: &str = "{bar:30} {msg}";
@@ -86,6 +87,17 @@ pub(crate) fn watch(first_activity: &str) {
                 .suspend(|| crate::output::note(&line));
         }
     });
+}
+
+/// Does [`Plan::check`] with a progress display.
+pub(crate) fn check_with_progress(plan: &Plan, is_shown: bool) -> Result<(), RunError> {
+    let display = Display::new(is_shown, BAR);
+    let started = AtomicUsize::new(0);
+    plan.check_with(crate::interrupt::control(), |cell| {
+        let index = started.fetch_add(1, Ordering::Relaxed);
+        display.update(|_| display.step("checking combination", index, plan.cells()));
+        plan.prepare(cell).map(drop)
+    })
 }
 
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
@@ -198,10 +210,15 @@ impl Display {
     /// Shows immediately that a slow step begins, as in `20 %: minimising example 4 of 15`. `index` counts from 0.
     pub(crate) fn begin_step(&self, action: &str, index: usize, total: usize) {
         if self.is_shown {
-            let percent = 100 * index / total;
-            self.bar.set_position(percent as u64);
-            self.show(format!("{percent} %: {action} {} of {total}", index + 1));
+            self.show(self.step(action, index, total));
         }
+    }
+
+    /// Moves the bar to a step, and returns its line.
+    fn step(&self, action: &str, index: usize, total: usize) -> String {
+        let percent = 100 * index / total;
+        self.bar.set_position(percent as u64);
+        format!("{percent} %: {action} {} of {total}", index + 1)
     }
 
     /// Prints a line that stays, unless the display is hidden.

@@ -24,7 +24,7 @@ use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
 use crate::find::{self, FindArgs};
 use crate::interrupt;
 use crate::output::Error;
-use crate::progress::{set_activity, with_progress};
+use crate::progress::{check_with_progress, set_activity, with_progress};
 use crate::scenario::print_notes_for;
 
 #[derive(Debug, Args)]
@@ -108,7 +108,7 @@ pub(crate) fn run_sweep(
     remote: &Remote,
 ) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &plan.axes, &options.output);
-    plan.check(interrupt::control())?;
+    check_with_progress(plan, !options.output.quiet)?;
     if plan.find.is_some() {
         return find::run(plan, options, remote);
     }

@@ -248,13 +248,13 @@ const RUNS_MAX: usize = 1_000_000;
 
 /// Validates `plan`, and does all its runs in parallel.
 fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
-    plan.check(Control::default())?;
     if plan.runs() > RUNS_MAX {
         return Err(Error::Invalid(format!(
             "there are {} runs; the library does at most {RUNS_MAX}, so use fewer seeds or values, or `isrlab sweep`",
             plan.runs()
         )));
     }
+    plan.check(Control::default())?;
 
     let records = parallel(plan.threads, plan.runs(), |number| {
         let (cell, seed) = plan.run(number);

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -46,7 +46,7 @@ pub trait Finished: Default + Serialize + DeserializeOwned + Send + 'static {
     /// Returns how the runs of `plan` are divided.
     fn sizes(plan: &Plan) -> PartSizes;
 
-    /// Returns the virtual time of one run in nanoseconds; 0 if it is unknown.
+    /// Returns the mean virtual time of a run in nanoseconds; 0 if it is unknown.
     fn run_ns(_: &Plan) -> u64 {
         0
     }
@@ -108,6 +108,8 @@ pub struct Parts<'a, F = Vec<RunRecord>> {
     pub runs_resumed: usize,
     /// The number of runs that this command has finished.
     runs_done: AtomicUsize,
+    /// See [`Finished::run_ns`].
+    run_ns: u64,
     virtual_ns_done: AtomicU64,
     content: PhantomData<F>,
 }
@@ -155,6 +157,7 @@ impl<'a, F: Finished> Parts<'a, F> {
             first_file: 0,
             runs_resumed: 0,
             runs_done: AtomicUsize::new(0),
+            run_ns: F::run_ns(plan),
             virtual_ns_done: AtomicU64::new(0),
             content: PhantomData,
         }
@@ -221,7 +224,7 @@ impl<'a, F: Finished> Parts<'a, F> {
 
     /// Returns the virtual time of this many runs; 0 if it is unknown.
     pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
-        F::run_ns(self.plan).saturating_mul(runs as u64)
+        self.run_ns.saturating_mul(runs as u64)
     }
 
     /// Whether another run may start.
@@ -257,7 +260,18 @@ impl Finished for Vec<RunRecord> {
     }
 
     fn run_ns(plan: &Plan) -> u64 {
-        plan.scenario.duration().as_nanos()
+        let Some(axis) = plan.axes.iter().find(|axis| axis.key() == "duration") else {
+            return plan.scenario.duration().as_nanos();
+        };
+
+        // A round of a search runs only some of the values.
+        if plan.listed.is_some() {
+            return 0;
+        }
+        let values = axis.values().iter();
+        let durations = values.filter_map(|value| value.text().parse::<SimDuration>().ok());
+        let count = axis.values().len() as u64;
+        durations.map(|duration| duration.as_nanos() / count).sum()
     }
 
     fn count(&self) -> usize {

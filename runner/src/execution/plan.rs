@@ -572,8 +572,7 @@ impl Plan {
         ))
     }
 
-    /// Checks the options and the cells, so that a long sweep does not end in an error. Of a large grid, it checks a
-    /// sample of the cells.
+    /// Checks the options and every cell, so that a long sweep does not end in an error.
     ///
     /// # Errors
     /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
@@ -582,7 +581,10 @@ impl Plan {
     }
 
     /// Like [`Self::check`], with `check_cell` as the test of each cell.
-    pub(crate) fn check_with(
+    ///
+    /// # Errors
+    /// As for [`Self::check`], or if `check_cell` fails.
+    pub fn check_with(
         &self,
         control: Control<'_>,
         check_cell: impl Fn(usize) -> Result<(), RunError> + Sync,

@@ -16,8 +16,14 @@ use crate::text::diagnostic::Problem;
 const SECONDS_PER_DAY: u64 = 86_400;
 /// The longest load.
 const DURATION_MAX: SimDuration = SimDuration::from_secs(1_000 * SECONDS_PER_DAY);
-/// The shortest period of a timer or a repeated fault. Kafka's clock counts milliseconds.
-const TIMER_PERIOD_MIN: SimDuration = SimDuration::from_millis(1);
+/// The shortest period that Kafka's settings can have. A shorter one may be a mistaken unit, so it gets fewer steps.
+const KAFKA_PERIOD_MIN: SimDuration = SimDuration::from_millis(1);
+/// The most steps of a timer with such a short period. They take a few seconds.
+const SHORT_TIMER_STEPS_MAX: u64 = 100_000_000;
+/// The most occurrences of a fault with such a short period.
+const SHORT_FAULT_OCCURRENCES_MAX: u64 = 1_000_000;
+/// A timer goes on while a run settles, so a shorter load counts as this long for its shortest period.
+const TIMER_LENGTH_MIN: SimDuration = SimDuration::from_secs(10);
 /// The shortest time from one fetch of a follower to the next. No network and broker are that fast.
 const FETCH_PERIOD_MIN: SimDuration = SimDuration::from_micros(1);
 /// The shortest mean time between two sends of one producer.
@@ -26,6 +32,8 @@ const SEND_PERIOD_MIN: SimDuration = SimDuration::from_nanos(10);
 const STEPS_MAX: f64 = 1e10;
 /// The steps of one occurrence of a fault. Its effects and its events cost far more than a timer.
 const FAULT_STEPS: usize = 1_000;
+/// The steps of computing the lag of one partition.
+const LAG_STEPS: usize = 10;
 /// The most pauses of an application between two of its sends. They are drawn one by one, also beyond the end of the run.
 const PAUSES_PER_SEND_MAX: u64 = 1_000_000;
 /// The most batches of one send. A single event creates them all, so the simulator cannot stop before memory is full.
@@ -57,15 +65,21 @@ impl<'a> Cycle<'a> {
         steps: usize,
     ) -> Self {
         let repetitions = length.as_nanos() / period.as_nanos().max(1);
+        let repetitions_max = SHORT_TIMER_STEPS_MAX / steps.max(1) as u64;
         Cycle {
             table,
             key,
             name,
             period,
-            period_min: TIMER_PERIOD_MIN,
+            period_min: shortest_period(length.max(TIMER_LENGTH_MIN), repetitions_max),
             steps: repetitions as f64 * steps as f64,
         }
     }
+}
+
+/// Returns the shortest period that has at most `repetitions_max` in `length`, or that Kafka could have.
+fn shortest_period(length: SimDuration, repetitions_max: u64) -> SimDuration {
+    KAFKA_PERIOD_MIN.min(length / repetitions_max.max(1))
 }
 
 /// Refuses a load that is too long, a period that is too short, and a run with too many steps.
@@ -88,7 +102,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     if let Some(cycle) = cycles.iter().find(|cycle| cycle.period < cycle.period_min) {
         let message = format!("leaves only {} between {}", cycle.period, cycle.name);
         let accepted = format!(
-            "at least {} between {}",
+            "at least {} between {} in this run",
             round_up(cycle.period_min),
             cycle.name
         );
@@ -280,10 +294,9 @@ fn of_producers<'a>(blueprint: &'a Blueprint, spec: &ClusterSpec) -> Vec<Cycle<'
         } = producer.arrivals
         {
             let key = (at.entry("arrivals"), "pause.every");
-            cycles.push(Cycle {
-                period_min: TIMER_PERIOD_MIN.max(mean / PAUSES_PER_SEND_MAX),
-                ..timer(key, "pauses", pause_every + pause_mean)
-            });
+            let mut pauses = timer(key, "pauses", pause_every + pause_mean);
+            pauses.period_min = pauses.period_min.max(mean / PAUSES_PER_SEND_MAX);
+            cycles.push(pauses);
         }
     }
     cycles
@@ -341,7 +354,7 @@ fn of_readers<'a>(root: &'a Location, spec: &'a ClusterSpec) -> Vec<Cycle<'a>> {
                 (at, refresh),
                 "requests for end offsets",
                 mirror.sample_interval,
-                partitions,
+                partitions * LAG_STEPS,
             ),
         ]);
     }
@@ -356,7 +369,7 @@ fn of_readers<'a>(root: &'a Location, spec: &'a ClusterSpec) -> Vec<Cycle<'a>> {
                 (at, "describe.interval"),
                 "computations of the lag",
                 group.describe_interval,
-                partitions,
+                partitions * LAG_STEPS,
             ),
         ]);
     }
@@ -371,12 +384,10 @@ fn of_faults<'a>(root: &'a Location, spec: &'a ClusterSpec) -> impl Iterator<Ite
             .end_of_load()
             .min(schedule.until.unwrap_or(SimTime::MAX));
         let length = end - schedule.at;
-        Some(Cycle::timer(
-            (at, "every"),
-            "occurrences of the fault",
-            schedule.every?,
-            length,
-            FAULT_STEPS,
-        ))
+        let name = "occurrences of the fault";
+        Some(Cycle {
+            period_min: shortest_period(length, SHORT_FAULT_OCCURRENCES_MAX),
+            ..Cycle::timer((at, "every"), name, schedule.every?, length, FAULT_STEPS)
+        })
     })
 }

@@ -828,11 +828,15 @@ impl Arrivals {
         }
     }
 
-    /// Returns about how many arrivals there are up to `end`. A ramp counts with its highest rate.
+    /// Returns about how many arrivals there are up to `end`.
     pub fn count_until(&self, end: SimTime) -> f64 {
-        let (until, per_second) = match *self {
+        let seconds_until = |until: Option<SimTime>| {
+            let length = until.map_or(end, |until| until.min(end)) - self.start();
+            length.as_nanos() as f64 / 1e9
+        };
+        match *self {
             Arrivals::Recorded { ref arrivals } => {
-                return arrivals.partition_point(|arrival| arrival.at <= end) as f64;
+                arrivals.partition_point(|arrival| arrival.at <= end) as f64
             }
             Arrivals::OnOff {
                 on,
@@ -842,16 +846,25 @@ impl Arrivals {
                 until,
             } => {
                 let per_burst = (on - first).as_nanos().div_ceil(interval.as_nanos());
-                (until, 1e9 * per_burst as f64 / (on + off).as_nanos() as f64)
+                1e9 * per_burst as f64 / (on + off).as_nanos() as f64 * seconds_until(until)
+            }
+            Arrivals::Ramp {
+                over,
+                from_per_s,
+                to_per_s,
+                until,
+                ..
+            } => {
+                let seconds = seconds_until(until);
+                let over_s = over.as_nanos().max(1) as f64 / 1e9;
+                let ramp_s = seconds.min(over_s);
+                let mean_per_s = from_per_s + (to_per_s - from_per_s) * ramp_s / over_s / 2.0;
+                mean_per_s * ramp_s + to_per_s * (seconds - ramp_s)
             }
             Arrivals::Constant { until, .. }
             | Arrivals::Poisson { until, .. }
-            | Arrivals::Paused { until, .. }
-            | Arrivals::Ramp { until, .. } => (until, self.rate()),
-        };
-
-        let length = until.map_or(end, |until| until.min(end)) - self.start();
-        per_second * length.as_nanos() as f64 / 1e9
+            | Arrivals::Paused { until, .. } => self.rate() * seconds_until(until),
+        }
     }
 
     /// Returns the arrivals per second. This is the peak rate for bursts and ramps, and the mean rate otherwise.

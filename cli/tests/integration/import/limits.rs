@@ -18,11 +18,14 @@ fault = [{ name = "f", kind = "crash", broker = 1, at = "1s", restart.after = "1
 /// Each row has a command, the key that its error names, and the limit. `SET` replays the scenario with `--set`.
 const REFUSED: &str = "
 SET duration=86400001s | duration | at most 1000d
-SET isr.check.period=999us | isr.check.period | at least 1ms
-SET share-group.g.describe.interval=999us | describe.interval | at least 1ms
-SET mirror.m.replication.record.lag.metric.refresh.interval=999us | refresh.interval | at least 1ms
-SET fault.f.every=999us | fault.f.every | at least 1ms
-SET producer.p.arrivals={kind=\"paused\",rate=\"5/s\",pause.every=\"998us\",pause.mean=\"1us\"} | pause.every | at least 1ms
+SET isr.check.period=599ns | isr.check.period | at least 1us
+SET isr.check.period=1ns --duration 2s | isr.check.period | at least 1us
+SET isr.check.period=999us --duration 1d | isr.check.period | at least 1ms
+SET share-group.g.describe.interval=999ns | describe.interval | at least 1us
+SET share-group.g.describe.interval=99us --set topic.t.partitions=100 | describe.interval | at least 100us
+SET mirror.m.replication.record.lag.metric.refresh.interval=999ns | refresh.interval | at least 1us
+SET fault.f.every=8999ns | fault.f.every | at least 10us
+SET producer.p.arrivals={kind=\"paused\",rate=\"500/s\",pause.every=\"98ns\",pause.mean=\"1ns\"} | pause.every | at least 100ns
 SET producer.p.arrivals={kind=\"paused\",mean=\"4d\"} | pause.every | at least 500ms
 SET replica.fetch.wait.max.ms=0 --set link.follower.latency=499ns | replica.fetch.wait.max.ms | at least 1us
 SET producer.p.arrivals={interval=\"9ns\"} | producer.p.arrivals | at least 10ns
@@ -104,6 +107,31 @@ fn a_fault_that_ends_a_year_after_the_run_gets_a_result() {
 }
 
 #[test]
+fn short_periods_and_high_rates_get_a_result_if_they_make_little_work() {
+    let lab = lab_with_scenario();
+    for option in [
+        "isr.check.period=100us",
+        "share-group.g.describe.interval=500us",
+        "mirror.m.replication.record.lag.metric.refresh.interval=500us",
+        "fault.f.every=100us --set fault.f.until=1010ms",
+        "producer.p.arrivals={kind=\"ramp\",from=1,to=1e9,over=\"100000d\"} --duration 11s",
+    ] {
+        run_capped(&lab, &format!("SET {option}")).code(0);
+    }
+}
+
+#[test]
+fn the_library_limits_its_runs() {
+    let scenario = isrlab::Scenario::parse(SCENARIO).unwrap().seeds(500_001);
+    let error = scenario.sweep(&["lag.tolerance=1,2"]).unwrap_err();
+    let message = error.to_string();
+    assert!(
+        message.contains("1000002 runs; the library does at most 1000000"),
+        "{message}"
+    );
+}
+
+#[test]
 fn thousands_of_crashes_of_a_starting_broker_get_a_result() {
     let got = run_capped(&lab_with_scenario(), "SET fault.f.every=1ms");
     got.code(0).out_has("Done");
@@ -148,6 +176,20 @@ fn a_sample_of_a_large_grid_finds_an_invalid_value() {
     got.code(2).err_has("isr.check.period=1ns");
 }
 
+/// The sample has every third of these values, and the last.
+#[test]
+fn an_invalid_value_outside_the_sample_is_found_before_the_first_run() {
+    let periods = "1s,1ns,2s..200s/199";
+    let line = format!(
+        "sweep s.toml --out o --vary lag.tolerance=1..11/11 --vary isr.check.period={periods}"
+    );
+    let lab = lab_with_scenario();
+    run_capped(&lab, &line)
+        .code(2)
+        .err_has("isr.check.period=1ns");
+    assert!(!lab.path("o").exists());
+}
+
 #[test]
 fn the_playground_has_the_same_limits() {
     let text = format!("{SCENARIO}settings = {{ isr.check.period = '1ns' }}");
@@ -155,7 +197,7 @@ fn the_playground_has_the_same_limits() {
     let control = isrlab_runner::Control::default();
     let response = isrlab_playground::respond(&request.to_string(), 1, control);
     assert!(
-        response.contains("at least 1ms between ISR checks"),
+        response.contains("at least 1us between ISR checks"),
         "{response}"
     );
 }

@@ -1,4 +1,6 @@
-//! The limits on the size of a plan, and the cells that are checked before its first run.
+//! The limits on the size of a plan, and the order in which its cells are checked.
+
+use std::collections::BTreeSet;
 
 use itertools::Itertools;
 
@@ -13,8 +15,8 @@ const CELLS_MAX: usize = 1_000_000;
 /// The most cells of `isrlab worst`. Each has up to thousands of cases, which stay in memory.
 const WORST_CELLS_MAX: usize = 1_000;
 
-/// Up to this many cells are all checked before the first run. That takes a fraction of a second.
-const CHECKED_CELLS_MAX: usize = 2_000;
+/// Up to this many cells are checked in order. That takes a fraction of a second.
+const ORDERED_CELLS_MAX: usize = 2_000;
 /// The most values of one key that a sample of a larger grid has. Only a range has more.
 const SAMPLED_VALUES_MAX: usize = 100;
 
@@ -61,12 +63,12 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns all cells in order, or a sample of a large grid.
+    /// Returns all cells. A large grid starts with a sample, so that most mistakes are found quickly.
     ///
     /// A mistyped value is invalid with any other, so the sample has the values of each key. Two keys usually contradict
     /// each other at their extremes, so it also has each pair of first and last values.
     pub(super) fn cells_to_check(&self) -> Vec<usize> {
-        if self.cells() <= CHECKED_CELLS_MAX {
+        if self.cells() <= ORDERED_CELLS_MAX {
             return (0..self.cells()).collect();
         }
 
@@ -86,8 +88,10 @@ impl Plan {
             stride *= count;
         }
 
+        let sample: BTreeSet<_> = points.into_iter().collect();
+        let others = (0..self.points()).filter(|point| !sample.contains(point));
         let profiles = self.profiles.len();
-        let points = points.into_iter().sorted().dedup();
+        let points = sample.iter().copied().chain(others);
         points
             .flat_map(|point| point * profiles..(point + 1) * profiles)
             .collect()
