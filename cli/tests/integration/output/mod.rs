@@ -12,3 +12,4 @@ mod report;
 mod results;
 mod same_bytes;
 mod settled_output;
+mod stored;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::common::{Lab, SMALL, files, root};
+use crate::common::{Lab, SMALL, files};
 
 /// Returns the content of each file below a folder.
 fn contents(lab: &Lab, folder: &str) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -211,34 +211,4 @@ fn a_folder_that_cannot_be_repeated_says_why() {
     refused("is missing");
     std::fs::remove_file(lab.path("results/manifest.json")).unwrap();
     refused("is a folder without results");
-}
-
-/// Each folder has the first format, and only one of its tables.
-#[test]
-fn the_folders_of_the_first_format_open() {
-    for name in ["replay", "recorded", "sweep", "fuzz"] {
-        let folder = root().join("cli/tests/stored").join(name);
-        let args = [
-            "replay",
-            folder.to_str().unwrap(),
-            "--no-files",
-            "--format",
-            "json",
-        ];
-        let got = Lab::new().run(&args).code(1).json();
-        assert_eq!(got["repetition"]["version"], "0.1.0");
-
-        let stored = if name == "fuzz" {
-            "checks.csv"
-        } else {
-            "producers.csv"
-        };
-        let mut tables = got["repetition"]["tables"].as_array().unwrap().iter();
-        let table = tables.find(|table| table["name"] == stored).unwrap();
-        let detail = table["detail"].as_str().unwrap();
-        assert!(
-            detail.is_empty() || detail.starts_with("first differs"),
-            "{detail}"
-        );
-    }
 }

@@ -1,0 +1,90 @@
+//! What users stored with isrlab 0.1.0 still opens. The browser tests open its link.
+
+use std::fs;
+
+use crate::common::{Lab, files, root};
+
+const FOLDERS: [&str; 4] = ["replay", "recorded", "sweep", "fuzz"];
+
+/// Returns a lab with a copy of `cli/tests/stored`.
+fn stored() -> Lab {
+    let lab = Lab::new();
+    let original = root().join("cli/tests/stored");
+    for path in files(&original) {
+        let copy = lab.path(path.strip_prefix(&original).unwrap().to_str().unwrap());
+        fs::create_dir_all(copy.parent().unwrap()).unwrap();
+        fs::copy(path, copy).unwrap();
+    }
+    lab
+}
+
+#[test]
+fn each_scenario_and_rule_is_valid() {
+    let lab = stored();
+    let mut paths = files(&lab.path(""));
+    paths.retain(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "toml")
+    });
+    assert_eq!(paths.len(), 8);
+
+    for path in paths {
+        lab.run(&["validate", path.to_str().unwrap()]).code(0);
+    }
+}
+
+#[test]
+fn scenarios_run_with_their_rule_settings_and_load() {
+    let lab = stored();
+    for (line, code) in [
+        ("mine.toml --seed 1 --properties server.properties", 0),
+        ("mine.toml --seed 1 --rule rule.toml", 0),
+        ("recorded.toml", 0),
+        ("counterexample.toml", 0),
+        ("fuzz/new-disk-not-elected.toml", 1),
+    ] {
+        lab.run_line(&format!("replay {line} --no-files"))
+            .code(code);
+    }
+}
+
+#[test]
+fn each_folder_repeats() {
+    let lab = stored();
+    for name in FOLDERS {
+        // The tables of three folders have changed, and the fourth has a failure.
+        let line = format!("replay {name} --no-files --format json");
+        let got = lab.run_line(&line).code(1).json();
+        assert_eq!(got["repetition"]["version"], "0.1.0");
+
+        let tables = got["repetition"]["tables"].as_array().unwrap();
+        let mut stored = lab.names(name);
+        stored.retain(|file| file.ends_with(".csv"));
+        for file in stored {
+            assert!(
+                tables.iter().any(|table| table["name"] == *file),
+                "{name}/{file}"
+            );
+        }
+    }
+}
+
+#[test]
+fn isrlab_knows_each_folder_as_its_own() {
+    let lab = stored();
+    let replay = |name| lab.run_line(&format!("replay recorded.toml --out {name}"));
+    replay("replay")
+        .code(2)
+        .err_has("holds the results of `isrlab replay mine.toml");
+    replay("sweep")
+        .code(2)
+        .err_has("holds the results of `isrlab sweep mine.toml");
+    replay("fuzz")
+        .code(2)
+        .err_has("holds the examples of another search");
+
+    // Only the same command may replace results.
+    replay("recorded").code(0);
+    let manifest = lab.read("recorded/manifest.json");
+    assert!(manifest.contains(env!("CARGO_PKG_VERSION")), "{manifest}");
+}
