@@ -60,8 +60,8 @@ const GROWTH: [[&str; 2]; 6] = [
         "sweep recorded.toml --seeds 100",
     ],
     [
-        "replay crash.toml --set topic.orders.partitions=100000",
         "replay crash.toml",
+        "replay crash.toml --set topic.orders.partitions=10000",
     ],
     ["logs changes.log --out out", "logs changes.log"],
     ["replay mirror.toml", "replay consumer.toml"],
