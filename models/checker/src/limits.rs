@@ -69,10 +69,7 @@ impl Limits {
             return Some(StopReason::Timeout);
         }
 
-        let memory_limits = [self.max_memory, memory::free_memory()];
-        let lowest_limit = memory_limits.into_iter().flatten().min()?;
-        let used = memory::resident_memory()?;
-        (used > lowest_limit).then_some(StopReason::Memory)
+        memory::is_exhausted(self.max_memory).then_some(StopReason::Memory)
     }
 }
 

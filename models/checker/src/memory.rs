@@ -4,6 +4,8 @@
 //! process less than the machine has. Control groups limit the memory of a container or a service.
 
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use sysinfo::{MemoryRefreshKind, ProcessRefreshKind, ProcessesToUpdate, System};
 
@@ -12,6 +14,16 @@ const KIBIBYTE: u64 = 1_024;
 
 /// glibc reserves this much address space whenever the heap of a thread grows.
 const HEAP_RESERVATION: u64 = 128 << 20;
+
+/// The memory is *ample* while at least this much is free, and [`AMPLE_FACTOR`] times as much as the process uses.
+const AMPLE_BYTES: u64 = 1 << 30;
+const AMPLE_FACTOR: u64 = 4;
+
+/// Searches cannot use up ample memory within this time.
+const AMPLE_FOR: Duration = Duration::from_millis(250);
+
+/// When a search of this process last measured ample memory.
+static AMPLE_AT: Mutex<Option<Instant>> = Mutex::new(None);
 
 /// The places where one version of control groups reports memory.
 struct ControlGroupFiles {
@@ -76,8 +88,24 @@ pub fn release_memory() {
     }
 }
 
+/// Whether this process uses more than `max_bytes`, or more than is still free.
+pub(crate) fn is_exhausted(max_bytes: Option<u64>) -> bool {
+    // A measurement reads about ten files. In every poll of every search, that would cost several percent of the time.
+    let mut ample_at = AMPLE_AT.lock().unwrap_or_else(PoisonError::into_inner);
+    if max_bytes.is_none() && ample_at.is_some_and(|at| at.elapsed() < AMPLE_FOR) {
+        return false;
+    }
+
+    let limit = max_bytes.into_iter().chain(free_memory()).min();
+    let Some((limit, used)) = limit.zip(resident_memory()) else {
+        return false;
+    };
+    *ample_at = (limit >= AMPLE_BYTES.max(AMPLE_FACTOR * used)).then(Instant::now);
+    used > limit
+}
+
 /// Returns the bytes of physical memory that this process uses; `None` if the system does not report them.
-pub(crate) fn resident_memory() -> Option<u64> {
+fn resident_memory() -> Option<u64> {
     let process = sysinfo::get_current_pid().ok()?;
     let only_memory = ProcessRefreshKind::nothing().without_tasks().with_memory();
 
