@@ -21,6 +21,7 @@ mod range;
 mod replay;
 pub mod replication;
 pub mod share_lag;
+mod shared;
 mod text;
 pub mod timestamps;
 

@@ -63,7 +63,7 @@ impl Choices {
     /// Returns a copy that makes the same choices again.
     pub(crate) fn rewound(&self) -> Self {
         Choices {
-            made: self.made.clone(),
+            made: SmallVec::from_slice(&self.made),
             next: 0,
         }
     }

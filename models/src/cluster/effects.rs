@@ -20,8 +20,8 @@ use isrlab_protocol::{Offset, ProduceError, TimeMs};
 use smallvec::SmallVec;
 
 use super::choices::Choices;
-use super::shared::Shared;
 use super::step::{FIRST_PRODUCER_LINK, Lane, LinkDirection};
+use crate::shared::Shared;
 
 /// The time of every step.
 pub(crate) const NOW: SimTime = SimTime::ZERO;

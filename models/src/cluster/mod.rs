@@ -21,7 +21,6 @@ mod nodes;
 mod options;
 mod properties;
 mod scenario;
-mod shared;
 mod step;
 mod story;
 mod survey;

@@ -24,12 +24,12 @@ use super::ledger::Ledger;
 use super::nodes::{Handlers, REPLICA, message};
 use super::options::RepeatCommand;
 use super::properties;
-use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{ClusterStep, Lane, RequestChannel, brokers_of};
 use super::world::{
     Guarantee, InFlightMessage, Moment, State, StepDetail, StepInProgress, ViolationTest,
 };
 use crate::error::CheckError;
+use crate::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
 /// raises an epoch never repeats a state.

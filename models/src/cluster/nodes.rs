@@ -31,8 +31,8 @@ use smallvec::SmallVec;
 use super::bounds::{BROKERS_MAX, Bounds};
 use super::choices::Choices;
 use super::effects::{HandlerEffect, HandlerEffects, NOW, Recorder};
-use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint, free_unused};
 use super::step::{ClusterStep, FIRST_PRODUCER_LINK, Lane, brokers_of};
+use crate::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint, free_unused};
 
 /// The model's only partition.
 const PARTITION: PartitionIndex = PartitionIndex(0);

@@ -88,7 +88,7 @@ fn observed(model: &ClusterModel, Action { step, next, .. }: &Action) -> String 
     format!(
         "{step} {:?} {}",
         model.variables(next),
-        shared::fingerprint(rest)
+        crate::shared::fingerprint(rest)
     )
 }
 

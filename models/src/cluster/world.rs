@@ -21,9 +21,9 @@ use super::effects::HandlerEffect;
 use super::lane::LaneKind;
 use super::ledger::{Ledger, LedgerRecord};
 use super::nodes::{CallCache, HandlerInput, Handlers, Nodes, REPLICA, message};
-use super::shared::Shared;
 use super::step::{ClusterStep, Lane, RequestChannel};
 use crate::bit_set::{all_below, indexes};
+use crate::shared::Shared;
 
 /// Two nodes can exchange messages forever. After this many in one step, the others count as delayed
 /// without using the budget. Later steps deliver them, so no state is lost.

@@ -134,10 +134,6 @@ impl LagModel for ShareLag {
         own: Option<Arc<RecordedFormula>>,
         constants: ShareConstants,
     ) -> Self {
-        Self {
-            profile,
-            own,
-            constants,
-        }
+        Self::new(profile, constants).with_formula(own)
     }
 }

@@ -6,7 +6,7 @@
 //! The *state epoch* rises with each reset of the group's offset. The share coordinator uses it to
 //! reject writes from before the reset.
 
-use std::ops::Range;
+use std::ops::{Deref, Range};
 
 use isrlab_protocol::Offset;
 use isrlab_protocol::properties::lag::ReaderProgress;
@@ -14,6 +14,7 @@ use isrlab_protocol::share::{Bookkeeping, OffsetRange, RecordState, StateBatch};
 use smallvec::SmallVec;
 
 use crate::lag::Rises;
+use crate::shared::Shared;
 
 /// An item for each offset below the log's end offset.
 type ByOffset<T> = SmallVec<[T; 4]>;
@@ -122,9 +123,33 @@ pub(crate) struct FirstRead {
     pub count: Option<Offset>,
 }
 
-/// The log, the leader and both coordinators, with the history that the properties need.
-#[derive(Debug, Default, PartialEq, Eq, Hash)]
+/// A [`ShareGroup`] and the group coordinator's readings of it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ShareLagState {
+    /// Readings do not change the group, so many states share it.
+    pub(crate) group: Shared<ShareGroup>,
+    /// The group coordinator's first reading, until it makes the second.
+    pub(crate) first_reading: Option<FirstRead>,
+    /// The share coordinator's summary has not changed since `first_reading`.
+    pub(crate) read_is_current: bool,
+    pub(crate) rises: Rises,
+    /// The backlog has risen without new records, after `first_reading`.
+    pub(crate) backlog_rose_since_read: bool,
+    /// The last step, which was not a reset, lowered the persisted delivery complete count.
+    pub(crate) count_fell: bool,
+}
+
+impl Deref for ShareLagState {
+    type Target = ShareGroup;
+
+    fn deref(&self) -> &ShareGroup {
+        &self.group
+    }
+}
+
+/// The log, the leader and the share coordinator, with the history that the properties need.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ShareGroup {
     pub(crate) log_start: Offset,
     pub(crate) log_end: Offset,
     pub(crate) leader_epoch: i32,
@@ -140,11 +165,6 @@ pub struct ShareLagState {
     /// The writes in flight, oldest first.
     pub(crate) writes: SmallVec<[InFlightWrite; 2]>,
     pub(crate) persisted: PersistedState,
-    /// The group coordinator's first reading, until it makes the second.
-    pub(crate) first_reading: Option<FirstRead>,
-    /// The share coordinator's summary has not changed since `first_reading`.
-    pub(crate) read_is_current: bool,
-    pub(crate) rises: Rises,
     /// Lost writes so far.
     pub(crate) lost_writes: u32,
     /// Lost responses so far.
@@ -159,31 +179,9 @@ pub struct ShareLagState {
     pub(crate) true_deliveries: ByOffset<u16>,
     /// The highest SPSO of any leader since the last offset reset.
     pub(crate) start_offset_max: Offset,
-    /// The backlog has risen without new records, after `first_reading`.
-    pub(crate) backlog_rose_since_read: bool,
-    /// The last step, which was not a reset, lowered the persisted delivery complete count.
-    pub(crate) count_fell: bool,
 }
 
-/// Each step clones a state. `from_slice` copies a vector as one block, whereas its `clone` goes item by item.
-impl Clone for ShareLagState {
-    #[inline]
-    fn clone(&self) -> Self {
-        Self {
-            records: SmallVec::from_slice(&self.records),
-            writes: SmallVec::from_slice(&self.writes),
-            persisted: PersistedState {
-                records: SmallVec::from_slice(&self.persisted.records),
-                ..self.persisted
-            },
-            ever_finished: SmallVec::from_slice(&self.ever_finished),
-            true_deliveries: SmallVec::from_slice(&self.true_deliveries),
-            ..*self
-        }
-    }
-}
-
-impl ShareLagState {
+impl ShareGroup {
     /// False after an offset reset, until the leader reads the persisted state again.
     pub(super) fn leader_is_current(&self) -> bool {
         self.state_epoch == self.persisted.state_epoch
@@ -242,7 +240,7 @@ impl ShareLagState {
     }
 }
 
-impl ReaderProgress for ShareLagState {
+impl ReaderProgress for ShareGroup {
     /// Deleted records are finished. A record is not, while the leader waits for the write of its acknowledgement.
     fn finished(&self) -> impl Iterator<Item = Range<Offset>> {
         // After an offset reset, the leader's records are outdated until it reads the state again.

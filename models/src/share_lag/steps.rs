@@ -10,7 +10,7 @@ use isrlab_protocol::share::{
 };
 use isrlab_protocol::{Offset, TimeMs};
 
-use super::state::{InFlightWrite, RecordSlot, SavedRecord, ShareLagState, WriteKind, batch};
+use super::state::{InFlightWrite, RecordSlot, SavedRecord, ShareGroup, WriteKind, batch};
 
 /// The only member of the share group.
 pub(super) const MEMBER: MemberId = 1;
@@ -36,7 +36,7 @@ fn write_id(offset: Offset, kind: WriteKind) -> u64 {
     u64::MAX - (2 * offset as u64 + kind as u64)
 }
 
-impl ShareLagState {
+impl ShareGroup {
     /// Returns the leader's state as the protocol's type.
     pub(super) fn partition(&self, settings: ShareSettings) -> SharePartition {
         let records = (0..).zip(&self.records).filter_map(|(offset, slot)| {
@@ -133,19 +133,11 @@ impl ShareLagState {
         )
     }
 
-    /// Stores the share coordinator's state, and tracks how its summary has changed.
+    /// Stores the share coordinator's state.
     pub(super) fn set_share_state(&mut self, state: &ShareState) {
         let summary = state.summary();
         let count = Some(summary.delivery_complete_count).filter(|&count| count != UNKNOWN_COUNT);
         let persisted = &mut self.persisted;
-        if summary.start_offset != persisted.start_offset || count != persisted.count {
-            self.read_is_current = false;
-        }
-        // `None` is below every count, so a count that becomes unknown has fallen too.
-        if count < persisted.count {
-            self.count_fell = true;
-        }
-
         persisted.leader_epoch = summary.leader_epoch;
         persisted.state_epoch = summary.state_epoch;
         persisted.start_offset = summary.start_offset;

@@ -106,7 +106,7 @@ const PROPERTIES: [PropertyDef<ShareLag>; 13] = [
             "the persisted count is above 0",
         ),
         premise: |_, state| state.persisted.count > Some(0),
-        // `ShareLagState::set_share_state` compares each new count with the previous one.
+        // `next_state` compares each new count with the previous one.
         holds: |_, state| !state.count_fell,
         explain: |_, before, state| {
             let from = or_unknown(before.persisted.count);

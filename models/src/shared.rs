@@ -1,7 +1,7 @@
-//! Stores each distinct broker, controller and message once, so that many states can share it (*interning*).
+//! Stores each distinct part of a state once, such as a broker, so that many states can share it (*interning*).
 //!
 //! A [`Shared`] value carries its *fingerprint*, a 64-bit hash. So copying, comparing and hashing a state
-//! does not read the nodes in it.
+//! does not read those parts.
 
 use std::any::Any;
 use std::cell::RefCell;
