@@ -1,7 +1,7 @@
 //! Explains an event with a chain of causes that leads back to a fault. Times are nanoseconds.
 //!
 //! For example, the chain for an election can be: the controller fenced broker 1; it got no heartbeat from broker 1;
-//! broker 1 stopped; the scenario has a fault at this time. Each `of_*` method of [`Causes`] writes one link,
+//! broker 1 stopped; the scenario has a fault. Each `of_*` method of [`Causes`] writes one link,
 //! and calls the method for the event before it.
 //!
 //! An *obstacle* is a state of the brokers that blocks writes, such as a stopped leader. The *ELR* is the set of
@@ -16,7 +16,7 @@ use isrlab_scenarios::file::Fault;
 use isrlab_sim::event::BrokerChangeKind::{self, *};
 use isrlab_sim::event::{
     Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
-    PartitionIndex, Removal, Unavailability,
+    PartitionIndex, QuorumState, Removal, Unavailability,
 };
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect, Stop};
 use isrlab_sim::summary::RunSummary;
@@ -75,6 +75,8 @@ pub(super) struct Causes<'a> {
     occurrences: Vec<Vec<Occurrence>>,
     /// The elections of each partition, in order of time.
     elections: Vec<Vec<Election<'a>>>,
+    /// The times at which a controller became active after a period without any, in order.
+    activations: Vec<u64>,
     /// The changes of each broker, with their times.
     broker_changes: BTreeMap<i32, Vec<(u64, BrokerChangeKind)>>,
 }
@@ -92,8 +94,14 @@ pub(super) fn because(immediate: impl Into<String>, earlier: Vec<String>) -> Vec
     [vec![immediate.into()], earlier].concat()
 }
 
-fn name_fault(name: &str) -> String {
-    format!("The scenario has a fault at this time: \"{name}\".")
+/// Names a fault that began at `start`, as a cause of an event at `at`.
+fn name_fault(name: &str, start: u64, at: u64) -> String {
+    let when = if start == at {
+        "this time".to_owned()
+    } else {
+        time(ms(start))
+    };
+    format!("The scenario has a fault at {when}: \"{name}\".")
 }
 
 /// Returns the events up to and including a time. The events must be in order of time.
@@ -111,6 +119,7 @@ impl<'a> Causes<'a> {
             outage_episodes: BTreeMap::new(),
             occurrences: run.log.occurrences(run.spec.faults.len(), end),
             elections: vec![Vec::new(); count],
+            activations: Vec::new(),
             broker_changes: BTreeMap::new(),
         };
 
@@ -146,6 +155,15 @@ impl<'a> Causes<'a> {
                     .entry(change.broker)
                     .or_default()
                     .push((at, change.kind)),
+                Change::Controller {
+                    state: QuorumState::Active,
+                    ..
+                } => causes.activations.push(at),
+                Change::FaultEnded { fault }
+                    if matches!(run.spec.faults[*fault].effect, FaultEffect::Controller(..)) =>
+                {
+                    causes.activations.push(at);
+                }
                 _ => {}
             }
         }
@@ -193,17 +211,23 @@ impl<'a> Causes<'a> {
             .rfind(|(_, kind)| kinds.contains(kind))
     }
 
-    /// Names the faults that affect a broker. `selects` gets the effect, the start and the end of each occurrence.
-    fn faults(&self, broker: i32, selects: impl Fn(&FaultEffect, u64, u64) -> bool) -> Vec<String> {
+    /// Names the faults that affect a broker, as causes of an event at `at`.
+    /// `selects` gets the effect, the start and the end of each occurrence.
+    fn faults(
+        &self,
+        at: u64,
+        broker: i32,
+        selects: impl Fn(&FaultEffect, u64, u64) -> bool,
+    ) -> Vec<String> {
         let faults = self.run.spec.faults.iter().zip(&self.occurrences);
         faults
-            .filter(|(fault, occurrences)| {
-                occurrences.iter().any(|occurrence| {
+            .filter_map(|(fault, occurrences)| {
+                let occurrence = occurrences.iter().rfind(|occurrence| {
                     selects(&fault.effect, occurrence.start_ns(), occurrence.end_ns())
                         && occurrence.scope.affects_broker(broker)
-                })
+                })?;
+                Some(name_fault(&fault.name, occurrence.start_ns(), at))
             })
-            .map(|(fault, _)| name_fault(&fault.name))
             .collect()
     }
 
@@ -212,14 +236,14 @@ impl<'a> Causes<'a> {
         let started = self
             .latest(at, broker, &[Started])
             .map_or(0, |(since, _)| since);
-        self.faults(broker, |effect, from, _| {
+        self.faults(at, broker, |effect, from, _| {
             effect.stop() == Some(Stop::Shutdown) && (started..=at).contains(&from)
         })
     }
 
     /// Names the faults that stop or pause a broker at this time.
     fn of_failure(&self, at: u64, broker: i32) -> Vec<String> {
-        let direct = self.faults(broker, |effect, from, until| match effect {
+        let direct = self.faults(at, broker, |effect, from, until| match effect {
             FaultEffect::Restarts(..) => (from..=until).contains(&at),
             FaultEffect::Brokers(_, BrokerFault::Stop(..) | BrokerFault::Pause(_)) => from == at,
             _ => false,
@@ -234,7 +258,7 @@ impl<'a> Causes<'a> {
             Some((since, Stopped)) => (since, "stopped"),
             Some((since, Paused)) => (since, "paused"),
             Some((since, ShuttingDown)) => (since, "began to shut down"),
-            _ => return self.faults(broker, |_, from, until| (from..=until).contains(&at)),
+            _ => return self.faults(at, broker, |_, from, until| (from..=until).contains(&at)),
         };
         because(
             format!("Broker {broker} {verb} at {}.", time(ms(since))),
@@ -287,13 +311,51 @@ impl<'a> Causes<'a> {
                 let sentence = format!(
                     "{coordinator} got no heartbeat from broker {broker} for {prefix}.session.timeout.ms ({timeout})."
                 );
-                because(sentence, self.of_unresponsive(at, broker))
+                let mut sentences = vec![sentence];
+                sentences.extend(self.of_late_fencing(at, broker));
+                [sentences, self.of_unresponsive(at, broker)].concat()
             }
             _ => explain_timeout(kind, self.run.spec)
                 .map(|sentence| sentence + ".")
                 .into_iter()
                 .collect::<Vec<_>>(),
         }
+    }
+
+    /// Says that a KRaft controller became active only after the broker had failed, if that delayed its fencing.
+    fn of_late_fencing(&self, at: u64, broker: i32) -> Option<String> {
+        let spec = self.run.spec;
+        let timeout = spec.replication.session_timeout(&spec.profile).as_nanos();
+        let &since = up_to(&self.activations, at, |&since| since).last()?;
+        // The controller checks the sessions periodically, so a fencing follows the timeout with a delay.
+        let is_cause = !spec.profile.controller.has_zookeeper()
+            && (at - since) / 2 < timeout
+            && !self.of_unresponsive(since + 1, broker).is_empty();
+        is_cause.then(|| format!("No controller was active until {}.", time(ms(since))))
+    }
+
+    /// Explains how the leader kept a healthy follower from catching up, in the `lag` before `at`.
+    fn of_slow_leader(&self, at: u64, partition: PartitionIndex, lag: u64) -> Vec<String> {
+        let Some(leader) = self.leader(at.saturating_sub(1), partition) else {
+            return Vec::new();
+        };
+        let explain = |state: &str, is_kind: fn(&BrokerFault) -> bool| {
+            let faults = self.faults(at, leader, |effect, from, until| {
+                matches!(effect, FaultEffect::Brokers(_, fault) if is_kind(fault))
+                    && from <= at
+                    && until > at.saturating_sub(lag)
+            });
+            let sentence = format!("The leader, broker {leader}, was {state}.");
+            (!faults.is_empty()).then(|| because(sentence, faults))
+        };
+        use BrokerFault::{DiskDelay, Limit, Pause};
+        explain("paused", |fault| matches!(fault, Pause(_)))
+            .or_else(|| {
+                explain("slow", |fault| {
+                    matches!(fault, DiskDelay { .. } | Limit { .. })
+                })
+            })
+            .unwrap_or_default()
     }
 
     /// Explains why the controller takes a leadership or a place in the ISR from a broker.
@@ -349,7 +411,7 @@ impl<'a> Causes<'a> {
             None if election.unclean => "was in neither the ISR nor the ELR",
             None if election.from.is_none() => "is available again",
             // The choice of an ISR member needs no sentence, but a fault at this moment may have caused it.
-            None => return [earlier, self.faults(to, |_, from, _| from == at)].concat(),
+            None => return [earlier, self.faults(at, to, |_, from, _| from == at)].concat(),
         };
         because(format!("Broker {to} {reason}."), earlier)
     }
@@ -399,6 +461,25 @@ impl<'a> Causes<'a> {
         }
     }
 
+    /// Returns when the broker restarted, unless it has begun to stop since.
+    fn running_since(&self, at: u64, broker: i32) -> Option<u64> {
+        let (since, kind) = self.latest(at, broker, &[Started, ShuttingDown, Stopped])?;
+        (kind == Started && since > 0).then_some(since)
+    }
+
+    /// Describes the start of a phase of an outage. A leader counts as stopped until it serves requests.
+    pub(crate) fn describe_phase(&self, partition: PartitionIndex, phase: WriteOutage) -> String {
+        let at = phase.from_ns;
+        match (phase.reason, self.leader(at, partition)) {
+            (Some(Unavailability::LeaderStopped), Some(leader))
+                if self.running_since(at, leader).is_some() =>
+            {
+                "the leader is still starting".to_owned()
+            }
+            (reason, _) => describe_outage(reason),
+        }
+    }
+
     /// Returns the time of the step for a phase of an outage: its start, or the start of what hit its first record.
     pub(crate) fn outage_time(&self, partition: PartitionIndex, phase: WriteOutage) -> u64 {
         let latest = phase.until_ns.min(phase.from_ns + TRANSIT_NS);
@@ -413,10 +494,9 @@ impl<'a> Causes<'a> {
         partition: PartitionIndex,
         phase: WriteOutage,
     ) -> Vec<String> {
-        let mut sentences = match phase.reason {
-            Some(obstacle) => self.of_obstacle(phase.from_ns, partition, obstacle),
-            None => vec!["A record waits until it is both acknowledged and committed.".to_owned()],
-        };
+        let mut sentences = phase.reason.map_or_else(Vec::new, |obstacle| {
+            self.of_obstacle(phase.from_ns, partition, obstacle)
+        });
         let reasons = self.outage_reasons(at, partition, phase).into_iter();
         sentences.extend(reasons.map(|(_, sentence)| sentence));
         sentences
@@ -449,9 +529,11 @@ impl<'a> Causes<'a> {
             .collect();
 
         let explain = |reason: &Reason| match reason {
-            // Each obstacle has a step of its own.
-            Reason::Obstacle(_) => None,
-            Reason::DuringFault(name) => {
+            _ if !can_explain(reason, phase.reason) => None,
+            Reason::SlowLeaderDisk | Reason::SlowFollowerDisk(_) if !self.has_slow_disk(phase) => {
+                None
+            }
+            Reason::DuringFault(name) | Reason::NoController(name) => {
                 let index = self
                     .run
                     .spec
@@ -461,8 +543,13 @@ impl<'a> Causes<'a> {
                 let occurrence = self.occurrences[index]
                     .iter()
                     .rfind(|occurrence| occurrence.start_ns() <= at)?;
-                (occurrence.end_ns() >= impact.time.start)
-                    .then(|| (occurrence.start_ns(), name_fault(name)))
+                let start = occurrence.start_ns();
+                let sentence = match reason {
+                    Reason::NoController(_) => format!("No controller was active (fault {name})."),
+                    _ => name_fault(name, start, at),
+                };
+                (start.max(occurrence.end_ns().saturating_sub(1)) >= phase.from_ns)
+                    .then_some((start, sentence))
             }
             _ => {
                 let onset = *impact.onset_ns_by_reason.get(reason)?;
@@ -470,6 +557,20 @@ impl<'a> Causes<'a> {
             }
         };
         impact.reasons.iter().filter_map(explain).collect()
+    }
+
+    /// Whether a fault delays a disk during the phase.
+    fn has_slow_disk(&self, phase: WriteOutage) -> bool {
+        let faults = self.run.spec.faults.iter().zip(&self.occurrences);
+        faults
+            .filter(|(fault, _)| {
+                matches!(
+                    fault.effect,
+                    FaultEffect::Brokers(_, BrokerFault::DiskDelay { .. })
+                )
+            })
+            .flat_map(|(_, occurrences)| occurrences)
+            .any(|delay| delay.start_ns() < phase.until_ns && delay.end_ns() > phase.from_ns)
     }
 
     /// Follows an obstacle back to the events that caused it.
@@ -513,7 +614,14 @@ impl<'a> Causes<'a> {
             // An unfenced broker may not have finished starting.
             (Unavailability::LeaderStopped, Some(leader)) => {
                 let stop = self.latest(at, leader, &[Stopped]);
-                self.of_unresponsive(stop.map_or(at, |(since, _)| since), leader)
+                let earlier = self.of_unresponsive(stop.map_or(at, |(since, _)| since), leader);
+                match self.running_since(at, leader) {
+                    Some(since) => because(
+                        format!("Broker {leader} started at {}.", time(ms(since))),
+                        earlier,
+                    ),
+                    None => earlier,
+                }
             }
             (_, Some(leader)) => self.of_unresponsive(at, leader),
         }
@@ -532,6 +640,12 @@ impl<'a> Causes<'a> {
         };
         let is_under_min = has_error(ProduceError::NotEnoughReplicas);
 
+        let is_disconnected = burst.error == Some("NETWORK_EXCEPTION");
+        // An outage alone leaves no gap in a producer's sequence, and the run does not show what did.
+        if burst.error == Some("OUT_OF_ORDER_SEQUENCE_NUMBER") {
+            return because(explain_produce_error(burst.error), Vec::new());
+        }
+
         // Only a period between the batch's creation and its failure can be the cause.
         // An obstacle that matches the error is preferred, and then the one with the longest overlap.
         let overlap = |from: u64, until: u64| {
@@ -546,6 +660,7 @@ impl<'a> Causes<'a> {
         let outage = outages.max_by_key(|obstacle| {
             (
                 is_under_min && obstacle.reason == Some(Unavailability::UnderMinIsr),
+                is_disconnected && blocks_all_requests(obstacle.reason),
                 overlap(obstacle.from_ns, obstacle.until_ns),
             )
         });
@@ -563,7 +678,7 @@ impl<'a> Causes<'a> {
             )
         } else if let Some(&phase) = outage {
             let name = &self.run.log.layout.partitions[partition];
-            let outage = describe_outage(phase.reason);
+            let outage = self.describe_phase(partition, phase);
             because(
                 format!(
                     "Producers could not write to {name} from {} on: {outage}.",
@@ -647,8 +762,30 @@ impl<'a> Causes<'a> {
                  last fetch was {records} short of it. KAFKA-4485 changed this rule."
             );
         }
-        because(sentence, self.of_unresponsive(at, replica.broker))
+        let mut earlier = self.of_unresponsive(at, replica.broker);
+        if earlier.is_empty() {
+            earlier = self.of_slow_leader(at, change.partition, limit.as_nanos());
+        }
+        because(sentence, earlier)
     }
+}
+
+/// Returns whether a reason of an episode can be a cause of its phase with this obstacle.
+fn can_explain(reason: &Reason, obstacle: Option<Unavailability>) -> bool {
+    use Reason::*;
+    match reason {
+        // Each obstacle has a step of its own.
+        Obstacle(_) => false,
+        _ if blocks_all_requests(obstacle) => false,
+        NoController(_) | ControllerLost | NoMajority | NoMajorityOrReplicas => true,
+        _ => obstacle != Some(Unavailability::NoLeader),
+    }
+}
+
+/// Returns whether no request of a producer reaches a running leader.
+fn blocks_all_requests(reason: Option<Unavailability>) -> bool {
+    use Unavailability::{LeaderCutOff, LeaderPaused, LeaderStopped};
+    matches!(reason, Some(LeaderStopped | LeaderPaused | LeaderCutOff))
 }
 
 /// Returns whether the leader still acknowledges writes with weaker `acks`.

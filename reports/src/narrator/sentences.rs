@@ -31,7 +31,7 @@ use crate::fields::{Empty, describe, push_fields};
 use crate::human::{counted, duration, listed, ms, plural, time};
 use crate::run_log::{
     ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, Write, WriteOutage,
-    blocks_isr_changes, describe_outage,
+    blocks_isr_changes,
 };
 
 /// A phase of an outage that is shorter than this gets no step, because every leader change causes a brief outage.
@@ -1017,7 +1017,8 @@ impl<'a> Narrator<'a> {
         } else {
             ""
         };
-        let text = format!("producers cannot write{acks}: {}", describe_outage(reason));
+        let state = causes.describe_phase(partition, phase);
+        let text = format!("producers cannot write{acks}: {state}");
         let at = causes.outage_time(partition, phase);
         self.add(SimTime::from_nanos(at), Background, text)
             .tone(Tone::Bad)
