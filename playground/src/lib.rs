@@ -176,6 +176,8 @@ enum Error {
     #[error(transparent)]
     Scenario(#[from] isrlab_scenarios::LoadError),
     #[error(transparent)]
+    MissingFile(isrlab_scenarios::LoadError),
+    #[error(transparent)]
     Run(#[from] RunError),
 }
 
@@ -251,9 +253,11 @@ fn try_respond(
             match response {
                 Ok(response) => return Ok(serde_json::to_string(&response)?),
                 // With the outline, the page's controls follow the text and can correct it.
-                Err(error) => {
-                    json!({ "problem": error.to_string(), "outline": Outline::of(&source.text).ok() })
-                }
+                Err(error) => json!({
+                    "problem": error.to_string(),
+                    "lacks_file": matches!(error, Error::MissingFile(_)),
+                    "outline": Outline::of(&source.text).ok(),
+                }),
             }
         }
     };
@@ -752,10 +756,32 @@ mod tests {
     fn an_outage_has_only_earlier_causes() {
         let run = run("new-disk-clears-elr", &["kafka-4.1"]);
         let causes = causes(&run, "smaller than min.insync.replicas");
-        assert!(
-            causes.ends_with(r#"at this time: \"stop-2\"."]"#),
-            "{causes}"
-        );
+        assert!(causes.ends_with(r#"at 3.000 s: \"stop-2\"."]"#), "{causes}");
+    }
+
+    #[test]
+    fn causes_explain_their_own_event() {
+        let run = |name, profile| run(name, &[profile]);
+        let paused = run("controller-paused", "kafka-4.4");
+        let fenced = causes(&paused, "is fenced");
+        assert!(fenced.contains("No controller was active until 50.000 s"));
+        assert!(!causes(&paused, "waits for broker 3").contains("most of that time"));
+
+        let slow = run("slow-leader", "kafka-4.4");
+        for outage in ["is not running", "no leader", "is still starting"] {
+            assert!(!causes(&slow, outage).contains("slow"), "{outage}");
+        }
+        assert!(causes(&slow, "Broker 2 leaves").contains("The leader, broker 1, was slow"));
+
+        let last = run("kip-966-last-replica", "kafka-3.9");
+        assert!(causes(&last, "is still starting").contains("Broker 3 started at 50.000 s"));
+        assert!(causes(&last, "NETWORK_EXCEPTION").contains("Broker 3 stopped"));
+        assert!(!causes(&last, "OUT_OF_ORDER").contains("broker 2"));
+        assert_eq!(causes(&last, "records are late"), "[]");
+
+        let late = run("kafka-15021", "kafka-3.5");
+        assert!(causes(&late, "waits for broker 3").contains("a fault at 25.000 s"));
+        assert!(!causes(&late, "records are late").contains("late-response"));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Assembles the HTML page from the files in `web/`.
 
 use isrlab_reports::document::html::{PAGE_SCRIPT, PageTemplate};
+use isrlab_runner::folder::digest;
 use isrlab_scenarios::{InputFile, LoadError, Scenario, Selection};
 use itertools::Itertools;
 use maud::{PreEscaped, html};
@@ -31,13 +32,17 @@ pub enum Backend {
 #[derive(Debug, Default)]
 pub struct OpeningScenario {
     /// The name in the page's list of scenarios, or else the name of the file without its folder.
-    pub(crate) name: String,
+    name: String,
+    title: String,
     is_listed: bool,
     text: String,
     /// The profiles to run. If there are none, the page chooses among those of the text.
     profiles: Vec<String>,
     /// The input files, as the command read them. The page cannot make it read others.
     pub(crate) files: Vec<InputFile>,
+    /// Identifies `files`; `None` if there are none. Another scenario may mean other files by the same names, so only
+    /// a request with this digest gets them.
+    pub(crate) files_digest: Option<String>,
     pub(crate) allows_outside_files: bool,
     /// Tells the user which of the selected profiles the page leaves out.
     pub notes: Vec<String>,
@@ -52,8 +57,11 @@ impl OpeningScenario {
     pub fn of(scenario: &Scenario, shows_all: bool) -> Result<Self, LoadError> {
         let mut start = OpeningScenario {
             name: format!("{}.toml", scenario.name()),
+            title: scenario.title().to_owned(),
             text: scenario.source_text().to_owned(),
             files: scenario.inputs().to_vec(),
+            files_digest: (!scenario.inputs().is_empty())
+                .then(|| digest(to_json(scenario.inputs()).as_bytes())),
             allows_outside_files: scenario.allows_outside_files(),
             ..OpeningScenario::default()
         };
@@ -95,13 +103,16 @@ impl OpeningScenario {
     }
 }
 
+/// Returns the name and the text of each file.
+fn to_json(files: &[InputFile]) -> String {
+    let pairs = files.iter().map(|file| (&file.name, &*file.text));
+    serde_json::json!(pairs.collect_vec()).to_string()
+}
+
 /// Returns the HTML of the page.
 pub fn page(backend: Backend, start: &OpeningScenario) -> String {
     // Without a server, the page holds the input files.
-    let files = (backend == Backend::Wasm).then(|| {
-        let pairs = start.files.iter().map(|file| (&file.name, &*file.text));
-        serde_json::json!(pairs.collect_vec()).to_string()
-    });
+    let files = (backend == Backend::Wasm).then(|| to_json(&start.files));
 
     // Each backend needs its own additions to the page's Content Security Policy.
     let (backend, extra_policy) = match backend {
@@ -125,7 +136,8 @@ pub fn page(backend: Backend, start: &OpeningScenario) -> String {
             button #redo type="button" title="Redo (Ctrl+Shift+Z)" { "Redo" }
         },
         main: html! {
-            div #start data-backend=(backend) data-name=(start.name) data-listed[start.is_listed] data-files=[files]
+            div #start data-backend=(backend) data-name=(start.name) data-title=(start.title) data-listed[start.is_listed]
+                data-files=[files] data-files-digest=[&start.files_digest]
                 data-text=(start.text) data-profiles=(start.profiles.join(" ")) {}
             (PreEscaped(include_str!("../web/play.html")))
         },
@@ -147,6 +159,7 @@ pub fn page(backend: Backend, start: &OpeningScenario) -> String {
             include_str!("../web/controls.js"),
             include_str!("../web/fault-editor.js"),
             include_str!("../web/share-link.js"),
+            include_str!("../web/earlier-edits.js"),
             include_str!("../web/work.js"),
             include_str!("../web/simulation.js"),
             include_str!("../web/messages.js"),

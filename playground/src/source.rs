@@ -16,6 +16,8 @@ pub(crate) struct Source {
     name: String,
     /// The built-in scenario that the user chose. It counts only while `text` is unchanged.
     built_in: Option<String>,
+    /// The digest of the input files that the text is meant to run with.
+    files_digest: Option<String>,
     /// The name and the text of each input file. Only a page without a server sends them.
     #[serde(default)]
     files: Vec<(String, String)>,
@@ -28,6 +30,10 @@ impl Source {
         entries
             .any(|entry| entry.name == name && entry.text == self.text)
             .then_some(name)
+    }
+
+    fn uses_files_of(&self, opening: &OpeningScenario) -> bool {
+        self.files_digest.is_some() && self.files_digest == opening.files_digest
     }
 
     /// Returns the scenario's name or path on a command line.
@@ -43,7 +49,7 @@ impl Source {
     /// Returns the command that replays the scenario under its own profiles.
     pub(crate) fn command(&self, opening: &OpeningScenario) -> String {
         let mut command = format!("isrlab replay {}", quoted(&self.reference()));
-        if opening.allows_outside_files && self.name == opening.name {
+        if opening.allows_outside_files && self.uses_files_of(opening) {
             command += " --allow-outside-files";
         }
         command
@@ -67,8 +73,7 @@ impl Source {
             .iter()
             .map(|(name, text)| InputFile::new(name.clone(), text.as_str().into()));
         let mut files: Vec<_> = sent.collect();
-        // Another scenario may mean another file by the same name.
-        if self.name == opening.name {
+        if self.uses_files_of(opening) {
             files.extend_from_slice(&opening.files);
         }
 
@@ -80,11 +85,15 @@ impl Source {
 }
 
 /// Replaces the loader's reason for a missing input file, which users of the page cannot act on.
-fn explain_missing_file(error: LoadError) -> LoadError {
+fn explain_missing_file(error: LoadError) -> Error {
     let Some((name, _)) = error.message.split_once(": cannot be found") else {
-        return error;
+        return error.into();
     };
-    let message = format!("the playground does not have the file {name}");
-    let help = "save the scenario beside that file, and open it with `isrlab play FILE`";
-    LoadError::in_file(&error.file, message, Some(help.to_owned()))
+    let message = format!("the playground does not have this scenario's file {name}");
+    let help = "save the scenario beside that file, and start `isrlab play FILE` with it";
+    Error::MissingFile(LoadError::in_file(
+        &error.file,
+        message,
+        Some(help.to_owned()),
+    ))
 }

@@ -61,7 +61,8 @@ isrlab.backends = {
       send(request) {
         this.percent = 0;
         // Only the scenario that the site opens with has input files.
-        const message = request.name === opening.name ? { ...request, files } : request;
+        const usesFiles = request.files_digest && request.files_digest === opening.filesDigest;
+        const message = usesFiles ? { ...request, files } : request;
         (this.#worker ??= this.#start()).postMessage(JSON.stringify(message));
         return new Promise((resolve) => this.#callbacks.push(resolve));
       }
@@ -79,7 +80,8 @@ isrlab.backends = {
           if (typeof data === "number") this.percent = data;
           else this.#callbacks.shift()(JSON.parse(data));
         };
-        worker.onerror = () => this.stop("The simulator does not run in this browser.");
+        worker.onerror = () =>
+          this.stop("The simulator has failed, or this browser cannot run it.");
         return worker;
       }
     }

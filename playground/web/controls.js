@@ -6,6 +6,8 @@ isrlab.controls = (() => {
 
   /** The value of the entry for a file or a pasted text. No scenario can have this name. */
   const OWN_SCENARIO = "/";
+  /** The value of the entry for the scenario that the command was given. */
+  const GIVEN_SCENARIO = "/given";
 
   const option = (value, text = value, attributes = {}) =>
     h("option", { value, ...attributes }, text);
@@ -18,10 +20,13 @@ isrlab.controls = (() => {
       ),
     );
 
-  /** `ownTitle` is null if the current scenario is in the list. */
-  const scenarios = (groups, ownTitle) => [
+  /** Each title is null if it needs no entry. `earlier` has the value and the text of each earlier edit. */
+  const scenarios = (groups, givenTitle, ownTitle, earlier) => [
     option("", "My cluster"),
+    givenTitle !== null && option(GIVEN_SCENARIO, givenTitle),
     option(OWN_SCENARIO, ownTitle, { disabled: true, hidden: ownTitle === null }),
+    earlier.length > 0 &&
+      optionGroups([["Your earlier edits", earlier]], (entry) => option(...entry)),
     optionGroups(groups, ([name, title]) => option(name, `${name}: ${title}`)),
   ];
 
@@ -75,7 +80,7 @@ isrlab.controls = (() => {
     const why = (causes) =>
       h(
         "details",
-        {},
+        { onToggle: ({ target }) => target.parentNode.scrollIntoView({ block: "nearest" }) },
         h("summary", {}, "Why?"),
         h(
           "ul",
@@ -100,6 +105,7 @@ isrlab.controls = (() => {
 
   return {
     OWN_SCENARIO,
+    GIVEN_SCENARIO,
     scenarios,
     settings,
     brokers,

@@ -141,8 +141,10 @@ isrlab.faultEditor = (() => {
         const text = target.value.replaceAll(" ", "");
         set(name, key, /^[\d.]+$/.test(text) ? `${text}s` : text);
       };
+      // A time that is complete must survive a reload, also while its field has the focus.
+      const onInput = (event) => /^[\d.]+ ?m?s$/.test(event.target.value) && onChange(event);
       const value = ms === null ? "" : tomlDuration(ms);
-      return h("label", {}, `${label} `, h("input", { value, onChange }));
+      return h("label", {}, `${label} `, h("input", { value, onChange, onInput }));
     }
     const endTitle = "End the fault, or restart the broker, at the current time";
     return [

@@ -60,6 +60,7 @@ class Messages {
     Object.assign(element("problem"), { textContent: text, hidden: !failure });
     Object.assign(element("notice"), { textContent: this.#notice, hidden: !this.#notice });
     element("new-address").hidden = !failure?.needs_address;
+    element("use-files").hidden = !failure?.can_use_files;
     element("messages").hidden = !failure && !this.#notice;
     // In a narrow window, the tabs are below the first screen.
     if (isNew) element("messages").scrollIntoView({ block: "nearest" });

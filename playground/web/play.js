@@ -3,7 +3,7 @@
 // A profile is the rule set of one Kafka version. A playback is the recorded run of one profile
 // (src/playback.rs).
 "use strict";
-/* global Messages, ScenarioTab, Simulation, Story, WorkStore */
+/* global EarlierEdits, Messages, ScenarioTab, Simulation, Story, WorkStore */
 (() => {
   const { h } = preact;
   const { controls, drawing, figures, faultActions, faultEditor, shareLink, ClusterState } = isrlab;
@@ -21,6 +21,14 @@
 
   const $ = (id) => document.getElementById(id);
   const initial = $("start").dataset;
+  /** The scenario that the command was given. */
+  const given = {
+    name: initial.name,
+    isBuiltIn: initial.listed !== undefined,
+    text: initial.text,
+    filesDigest: initial.filesDigest ?? null,
+    profiles: initial.profiles.split(" ").filter(Boolean),
+  };
   const backend = isrlab.backends[initial.backend](initial);
   const clips = new isrlab.ClipLoader(backend, $("tracing"), showCluster);
   const store = new WorkStore(showOtherWork);
@@ -85,12 +93,15 @@
       document.body.classList.add("without-run");
       document.body.classList.remove("outdated");
       messages.showRun({});
-      showMenus();
     }
+    showMenus();
     simulation.submitAsItIs();
   }
 
   async function openListed(name) {
+    const earlier = EarlierEdits.list().find(({ time }) => `/${time}` === name);
+    if (earlier || name === controls.GIVEN_SCENARIO) return store.open(earlier?.work ?? given);
+
     const reply = await backend.ask({ type: "open", name });
     if (!reply.problem) return store.open({ name, isBuiltIn: true, text: reply.text });
     messages.show(reply);
@@ -128,23 +139,41 @@
       showTab("scenario");
     }
     showMenus();
-    messages.showRun(reply);
+    const hasOtherFiles = given.filesDigest !== null && given.filesDigest !== work.filesDigest;
+    messages.showRun({ ...reply, can_use_files: reply.lacks_file && hasOtherFiles });
   }
 
-  /** Shows the scenario and its profiles in the header. A file or a new title gets an entry of its own. */
-  function showMenus() {
-    const { name, isBuiltIn, profiles, isSideBySide } = store.work;
+  /** Shows the list of scenarios. A file or a new title gets an entry of its own. */
+  function showScenarios() {
+    const { name, isBuiltIn, text, filesDigest } = store.work;
     const { run } = state;
     const titles = new Map([
       ["", options.default_title],
       ...options.scenarios.flatMap(([, group]) => group),
     ]);
     const isListed = isBuiltIn && titles.has(name) && (!run || titles.get(name) === run.title);
-    render(
-      "scenario",
-      controls.scenarios(options.scenarios, isListed ? null : (run?.title ?? store.fileName)),
-    );
-    $("scenario").value = isListed ? name : controls.OWN_SCENARIO;
+    const givenTitle = given.isBuiltIn || !given.text ? null : `${given.name}: ${initial.title}`;
+    const isGiven =
+      givenTitle !== null &&
+      name === given.name &&
+      text === given.text &&
+      filesDigest === given.filesDigest;
+    const ownTitle = isListed || isGiven ? null : (run?.title ?? store.fileName);
+    const earlier = EarlierEdits.list().map(({ work, time }) => [
+      `/${time}`,
+      `${WorkStore.fileNameOf(work)}, as it was at ${new Date(time).toLocaleTimeString()}`,
+    ]);
+
+    render("scenario", controls.scenarios(options.scenarios, givenTitle, ownTitle, earlier));
+    const unlisted = isGiven ? controls.GIVEN_SCENARIO : controls.OWN_SCENARIO;
+    $("scenario").value = isListed ? name : unlisted;
+  }
+
+  /** Shows the scenario and its profiles in the header. */
+  function showMenus() {
+    const { profiles, isSideBySide } = store.work;
+    const { run } = state;
+    showScenarios();
 
     // There is one list for each profile, and an empty one for adding a profile.
     const shown =
@@ -462,6 +491,10 @@
   on("redo", "click", () => store.redo());
   on("verdict", "click", () => showTab("tables"));
   on("scenario", "change", ({ target }) => openListed(target.value));
+  on("use-files", "click", () => {
+    store.update({ filesDigest: given.filesDigest }, { isUndoStep: true });
+    simulation.submit();
+  });
   on("back", "click", () => advanceStory(-1));
   on("next", "click", () => advanceStory(1));
   on("stop", "click", backend.stop);
@@ -549,10 +582,9 @@
     const reply = await backend.ask({ type: "options" });
     if (!reply.problem) options = reply;
     render("key", controls.settings(options.settings));
+    $("use-files").textContent = `Use the files that isrlab play read for ${given.name}`;
 
-    const { name, text, listed, profiles } = initial;
-    const chosen = profiles.split(" ").filter(Boolean);
-    followAddress({ name, text, isBuiltIn: listed !== undefined, profiles: chosen });
+    followAddress(given);
     addEventListener("popstate", () => followAddress(store.work));
   }
   start();

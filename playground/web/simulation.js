@@ -1,7 +1,7 @@
 // Sends the user's work (work.js) to the simulator, which edits its text and runs it.
 "use strict";
 /* exported Simulation */
-/* global element */
+/* global element, WorkStore */
 
 /**
  * @typedef {Record<string, any>} Reply A response of src/lib.rs, or `{ problem }`.
@@ -99,8 +99,13 @@ class Simulation {
    * Returns the `Source` of src/source.rs.
    * @param {Work} work
    */
-  #source({ text, name, isBuiltIn }) {
-    return { text, name: this.#store.fileName, built_in: isBuiltIn ? name : null };
+  #source(work) {
+    return {
+      text: work.text,
+      name: WorkStore.fileNameOf(work),
+      built_in: work.isBuiltIn ? work.name : null,
+      files_digest: work.filesDigest,
+    };
   }
 
   #showActivity() {

@@ -1,6 +1,7 @@
 // Holds the user's work. The editor, the runs, the saved file, the link and the browser's history derive from it.
 "use strict";
 /* exported WorkStore */
+/* global EarlierEdits */
 
 /**
  * @typedef {object} Work Everything that a reload must keep. A link is this object (share-link.js).
@@ -8,6 +9,7 @@
  * @property {boolean} isBuiltIn Whether the scenario was chosen in the list.
  * @property {string} text The scenario as typed. It need not be valid.
  * @property {boolean} isEdited Whether the text has changed since it was opened.
+ * @property {string | null} filesDigest Identifies the input files that the text runs with (src/page.rs).
  * @property {PendingEdit[]} edits The edits that the simulator has not applied to the text yet.
  * @property {string[]} profiles The profiles that the user chose. If empty, the scenario decides.
  * @property {boolean | null} isSideBySide Whether each profile has a drawing; null until the first run.
@@ -32,12 +34,15 @@ class WorkStore {
   #past = [];
   /** @type {Snapshot[]} */
   #future = [];
+  /** The text from which Undo starts. The texts on its way are not listed as earlier edits. */
+  #latestText = "";
   #saveTimer = 0;
   #onReplace;
 
   /** @param {(isOtherScenario: boolean) => void} onReplace Called after each change but `update`. */
   constructor(onReplace) {
     this.#onReplace = onReplace;
+    addEventListener("pagehide", () => this.#keep());
   }
 
   /**
@@ -45,13 +50,16 @@ class WorkStore {
    * @param {Partial<Work>} given
    * @returns {Work}
    */
-  static #complete({ name, isBuiltIn, text, isEdited, edits, profiles, isSideBySide, at }) {
+  static #complete(given) {
+    const { name, isBuiltIn, text, isEdited, filesDigest, edits, profiles, isSideBySide, at } =
+      given;
     return {
       name: String(name ?? ""),
       isBuiltIn: Boolean(isBuiltIn),
       // The editor can hold no other line ending.
       text: (text ?? "").replace(/\r\n?/g, "\n"),
       isEdited: Boolean(isEdited),
+      filesDigest: typeof filesDigest === "string" ? filesDigest : null,
       edits: Array.isArray(edits) ? edits.filter((edit) => edit?.change) : [],
       profiles: Array.isArray(profiles) ? profiles.map(String) : [],
       isSideBySide: isSideBySide ?? null,
@@ -70,7 +78,12 @@ class WorkStore {
 
   /** The name under which the text is saved. */
   get fileName() {
-    return `${this.work.name.replace(/\.toml$/, "") || "mine"}.toml`;
+    return WorkStore.fileNameOf(this.work);
+  }
+
+  /** @param {Work} work */
+  static fileNameOf({ name }) {
+    return `${name.replace(/\.toml$/, "") || "mine"}.toml`;
   }
 
   get canUndo() {
@@ -88,6 +101,7 @@ class WorkStore {
   update(changes, { isUndoStep = false, isFrequent = false } = {}) {
     if (isUndoStep) this.#rememberForUndo();
     this.#now = { ...this.#now, work: { ...this.work, ...changes } };
+    this.#latestText = changes.text ?? this.#latestText;
     if (isFrequent) this.#saveLater();
     else this.save();
   }
@@ -132,6 +146,10 @@ class WorkStore {
     this.#saveTimer ||= setTimeout(() => this.save(), WorkStore.#SAVE_DELAY);
   }
 
+  #keep() {
+    if (this.work.isEdited) EarlierEdits.add(this.work);
+  }
+
   #rememberForUndo() {
     this.#past.push({ ...this.#now, work: { ...this.work, edits: [] } });
     this.#future = [];
@@ -153,6 +171,9 @@ class WorkStore {
   /** @param {Snapshot} next */
   #replace(next) {
     const isOtherScenario = next.opening !== this.opening;
+    if (isOtherScenario || this.work.text === this.#latestText) this.#keep();
+    if (isOtherScenario) this.#latestText = next.work.text;
+    if (next.work.text === this.#latestText) EarlierEdits.remove(next.work);
     this.#now = next;
     this.save();
     this.#onReplace(isOtherScenario);

@@ -3,6 +3,8 @@
 "use strict";
 const imports = { page: { progress: (percent) => postMessage(percent) } };
 const loaded = WebAssembly.instantiateStreaming(fetch("isrlab.wasm"), imports);
+// The page hears only of uncaught errors. It would wait for ever after a failed download or a panic.
+onunhandledrejection = ({ reason }) => reportError(reason);
 onmessage = async ({ data }) => {
   const { alloc, respond, response_ptr, memory } = (await loaded).instance.exports;
   const request = new TextEncoder().encode(data);

@@ -179,16 +179,19 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   await expect(bars).toHaveCount(1);
   await idle(page);
 
-  // A quarter of the bar's width is 5 s.
+  // Firefox moves the pointer by whole pixels. A drag moves a fault in steps of 0.1 s.
   await bars.scrollIntoViewIfNeeded();
   const { x, y, width } = await bars.boundingBox();
-  await drag(page, x + 9, y + 9, width / 4);
-  await expectEvent(page, "55.000 s Broker 1 starts");
+  const pixels = Math.round(width / 4);
+  const pixelsOfRun = await page.locator("#faults").evaluate((track) => track.clientWidth);
+  const restart = `${(50 + (120 * pixels) / pixelsOfRun).toFixed(1)}00 s Broker 1 starts`;
+  await drag(page, Math.round(x) + 9, Math.round(y) + 9, pixels);
+  await expectEvent(page, restart);
 
   await showTab(page, "Scenario");
   await button(page, "Copy a link").click();
   const url = await page.evaluate(() => location.href);
-  await expectEvent(await open(url), "55.000 s Broker 1 starts");
+  await expectEvent(await open(url), restart);
   const damaged = await open(url.slice(0, -20));
   await expect(damaged.getByRole("alert")).toContainText("This link is damaged");
 });

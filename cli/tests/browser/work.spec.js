@@ -1,11 +1,12 @@
 // The playground keeps the user's work, and says only what happened.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { expect } from "@playwright/test";
 import {
   DESKTOP,
   DESKTOP_DARK,
   PHONE,
+  PHONE_DARK,
   VIEWS,
   expectNoHorizontalScroll,
   saveScreenshot,
@@ -113,6 +114,9 @@ test("work moves to the new address after a restart", async ({ play, open, compl
   await expect(page.getByRole("alert")).toContainText("does not respond");
 
   const second = await play(["zombie-leader"], new URL(first.url).port);
+  const oldPage = await (await fetch(first.url)).text();
+  expect(oldPage).toContain('data-text=""');
+  expect(oldPage).not.toContain(new URL(second.url).pathname.slice(1, -1));
   await breakBroker(page, 2, "Pause");
   await expect(page.getByRole("alert")).toContainText("from an earlier isrlab play");
   await expect(editor(page)).toHaveValue(/kill-broker-1/);
@@ -194,6 +198,49 @@ testBothBackends("faults, profiles and the time survive Back and a reload", asyn
   await breakBroker(page, 2, "Pause");
   await reload(page);
   await expect(bars(page)).toHaveText(["kill-broker-1", "pause-broker-2"]);
+});
+
+testBothBackends("edits that the history or Redo forgets stay in the list", async (open) => {
+  const page = await open();
+  const earlier = page.locator('#scenario [label="Your earlier edits"] option');
+  const type = async (comment) => {
+    await showTab(page, "Scenario");
+    await editor(page).fill(`${await editor(page).inputValue()}# ${comment}\n`);
+  };
+  const reopenLatest = async () => {
+    await page.locator("#scenario").selectOption(await earlier.first().getAttribute("value"));
+    await idle(page);
+  };
+
+  await openScenario(page, "new-disk-clears-elr");
+  await type("before Back");
+  await go(page, -1);
+  await expect(page.locator("#command")).toContainText("mine.toml");
+  await openScenario(page, "");
+  await expect(earlier).toHaveText([/^new-disk-clears-elr.toml, as it was at/]);
+  await reopenLatest();
+  await expect(editor(page)).toHaveValue(/# before Back/);
+  await expect(earlier).toHaveCount(0);
+
+  await openScenario(page, "");
+  await addFault(page, 30, 1);
+  await type("before Undo");
+  await button(page, "Undo").click();
+  await button(page, "Undo").click();
+  await reload(page);
+  await expect(earlier).toHaveCount(2);
+  await reopenLatest();
+  await expect(editor(page)).toHaveValue(/# before Undo/);
+  await expect(bars(page)).toHaveText(["kill-broker-1"]);
+});
+
+testBothBackends("a reload keeps what is typed in a fault's field", async (open) => {
+  const page = await open();
+  await addFault(page, 30, 1);
+  await startOfFault(page).selectText();
+  await startOfFault(page).pressSequentially("45s");
+  await reload(page);
+  await expect(editor(page)).toHaveValue(/at = "45s"/);
 });
 
 test("a reload keeps a fault that the simulator has not seen", async ({ serverUrl, open }) => {
@@ -287,6 +334,7 @@ topic = [{ name = "orders", replicas = [[1, 2]] }]
 producer = [{ name = "app", arrivals = { kind = "recorded", file = "load.csv" } }]
 fault = [{ name = "move", kind = "reassignment", at = "2s", file = "plan.json" }]
 `;
+  const useFiles = (page) => button(page, "Use the files that isrlab play read for orders.toml");
   const plan = { version: 1, partitions: [{ topic: "orders", partition: 0, replicas: [2, 3] }] };
   test.use({
     playOptions: "orders.toml",
@@ -309,11 +357,30 @@ fault = [{ name = "move", kind = "reassignment", at = "2s", file = "plan.json" }
     await button(page, "▶ Play").click();
     await expect(page.locator(".drawing .message").first()).toBeAttached();
     await editScenario(page, { "load.csv": "other.csv" });
-    await expect(page.getByRole("alert")).toContainText("does not have the file other.csv");
-    await openFile(page, "strange.toml", scenario);
-    await expect(page.getByRole("alert")).toContainText(
-      "strange.toml: the playground does not have",
-    );
+    await expect(page.getByRole("alert")).toContainText("scenario's file other.csv");
+    await expect(useFiles(page)).toBeHidden();
+
+    // A file of another folder can have the same name, so the user decides.
+    await openFile(page, "orders.toml", scenario);
+    await expect(page.getByRole("alert")).toContainText(/file (load.csv|plan.json)/);
+    await saveScreenshot(page, "refused");
+    await useFiles(page).click();
+    await expect(page.getByRole("alert")).toBeHidden();
+    await reload(page);
+    await expectEvent(page, "The reassignment completes");
+
+    await openScenario(page, "");
+    await page.locator("#scenario").selectOption({ label: "orders.toml: A recorded load" });
+    await expectEvent(page, "The reassignment completes");
+  });
+
+  test("a link does not run with another load", async ({ serverUrl, play, open }, testInfo) => {
+    const { hash } = new URL(await copyLink(await open(serverUrl)));
+    const same = await play(["orders.toml"]);
+    await expectEvent(await open(same.url + hash), "The reassignment completes");
+    writeFileSync(testInfo.outputPath("load.csv"), "time_s,records\n1,9\n");
+    const other = await play(["orders.toml"]);
+    await expect(useFiles(await open(other.url + hash, PHONE_DARK))).toBeVisible();
   });
 });
 
@@ -451,6 +518,28 @@ testBothBackends("keys act on what has the focus, and none is lost", async (open
   await field.press("ControlOrMeta+z");
   await expect(field).not.toHaveValue(/7/);
   await expect(editor(page)).toHaveValue(/at = "35s"/);
+});
+
+test("the verdict gives its reason, and Why? opens in view", async ({ serverUrl, open }) => {
+  for (const view of [DESKTOP, PHONE_DARK]) {
+    const page = await open(serverUrl, view);
+    await editScenario(page, {
+      "[[topic]]":
+        "[[expect]]\nthat = 'x'\nunder = 'kafka-4.4'\nholds = 'records_lost == 0'\n[[topic]]",
+    });
+    await addFault(page, 30, 1);
+    await page.getByLabel("compare with").selectOption("kafka-3.9-zk");
+    const reason = page.locator("#verdict").getByText("none of the scenario's expectations");
+    await reason.scrollIntoViewIfNeeded();
+    await expect(reason).toBeInViewport({ ratio: 0.9 });
+    await idle(page);
+    await saveScreenshot(page, `verdict ${view.name}`);
+
+    const why = page.locator("#events details").nth(4);
+    await why.evaluate((details) => details.parentNode.scrollIntoView({ block: "end" }));
+    await why.getByText("Why?").click();
+    await expect(why.locator("li").last()).toBeInViewport({ ratio: 0.9 });
+  }
 });
 
 test("the whole legend is visible", async ({ serverUrl, open }) => {

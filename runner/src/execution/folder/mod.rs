@@ -437,7 +437,7 @@ fn unusable(path: &Path, problem: &str) -> RunError {
 }
 
 /// Returns the SHA-256 digest in hexadecimal.
-pub(crate) fn digest(bytes: &[u8]) -> String {
+pub fn digest(bytes: &[u8]) -> String {
     format!("{:x}", Sha256::digest(bytes))
 }
 
