@@ -227,13 +227,9 @@ impl CellResult {
             self.cut_short_runs.push(digest.clone());
         }
 
-        for check in record.checks {
-            let has_failed = check.outcome == Outcome::Failed;
-            let total = CheckTotal::of_run(check, record.seed).add_seed_to(totals);
-            if has_failed {
-                self.failed_runs.add(total, &digest);
-            }
-        }
+        CheckTotal::add_run_to(record.checks, record.seed, totals, |total| {
+            self.failed_runs.add(total, &digest)
+        });
     }
 
     /// Adds a run to the counts and the statistics, and stores its seed if it is the worst so far.

@@ -70,7 +70,7 @@ impl CheckKind {
 }
 
 /// The subject of a check. It is the same in all runs of a command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CheckId {
     /// A built-in guarantee or self-check of a run.
@@ -170,7 +170,7 @@ impl From<Fact> for CheckId {
 macro_rules! facts {
     ($($fact:ident, $kind:ident, $clause:literal;)*) => {
         /// A statement about a run or a command that has a check of its own.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
         pub enum Fact {
             $(#[doc = $clause] $fact,)*

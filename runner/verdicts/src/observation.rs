@@ -93,7 +93,7 @@ pub struct Observation {
 }
 
 /// The parts of an [`Observation`] that identify it in other runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CheckKey<'a> {
     id: &'a CheckId,
     cause: Option<Cause>,

@@ -5,7 +5,9 @@ use serde::{Deserialize, Serialize};
 use crate::ExitCode;
 
 /// The effect of a check on a command. The greatest of all checks decides.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// A built-in property had nothing to test, or the check is about a scenario that the command has changed.

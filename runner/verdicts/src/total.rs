@@ -1,6 +1,7 @@
 //! Adds up one check over the runs of a *cell*, which are runs that differ only in their seed.
 
 use std::cmp::Ordering;
+use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +62,11 @@ fn rank(check: &Check) -> (Status, bool) {
     }
 }
 
+/// Ranks a check among the same checks of other seeds.
+fn rank_among_seeds(check: &Check) -> impl Ord + use<> {
+    (!check.was_missed_by_seed(), check.outcome, rank(check))
+}
+
 impl From<&CheckTotal> for Outcome {
     fn from(total: &CheckTotal) -> Outcome {
         total.outcome
@@ -113,30 +119,64 @@ impl CheckTotal {
     /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
     pub fn add_to(self, totals: &mut Vec<CheckTotal>) {
         // A used part outranks one that is unused and allowed.
-        self.add_ranked(totals, |check| {
+        let index = self.index_in(totals);
+        self.add_ranked(index, totals, |check| {
             let had_records = check.result != Observed::NotTested(Gap::Records);
             (had_records, rank(check))
         });
     }
 
-    /// Adds a later seed to the totals of its cell, and returns the total of its check. The worst outcome counts,
-    /// among the seeds that did not [miss](Observation::was_missed_by_seed) the check.
-    pub fn add_seed_to(self, totals: &mut Vec<CheckTotal>) -> &CheckTotal {
-        self.add_ranked(totals, |check| {
-            (!check.was_missed_by_seed(), check.outcome, rank(check))
-        })
+    /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds that did not
+    /// [miss](Observation::was_missed_by_seed) the check.
+    pub fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
+        let index = self.index_in(totals);
+        self.add_ranked(index, totals, rank_among_seeds);
     }
 
-    /// Merges this total into that of the same check. A higher rank replaces a lower one, and equal ranks add up.
+    /// [Adds](Self::add_seed_to) all checks of a run. `on_failed` gets the total of each check that has failed.
+    pub fn add_run_to(
+        checks: Vec<Check>,
+        seed: u64,
+        totals: &mut Vec<CheckTotal>,
+        mut on_failed: impl FnMut(&CheckTotal),
+    ) {
+        // A run can have a check for each of thousands of topics, which is too many to search for each.
+        let keys = totals.iter().map(|total| total.check.key());
+        let mut index_by_key: HashMap<_, _> = keys.zip(0..).collect();
+        let mut unused = totals.len()..;
+        let indices = checks.iter().map(|check| {
+            let index = index_by_key.entry(check.key());
+            *index.or_insert_with(|| unused.next().expect("the range has no end"))
+        });
+        let indices: Vec<usize> = indices.collect();
+
+        for (check, index) in checks.into_iter().zip(indices) {
+            let has_failed = check.outcome == Outcome::Failed;
+            let total = Self::of_run(check, seed).add_ranked(index, totals, rank_among_seeds);
+            if has_failed {
+                on_failed(total);
+            }
+        }
+    }
+
+    /// Returns the index of the total of the same check, or else the number of `totals`.
+    fn index_in(&self, totals: &[CheckTotal]) -> usize {
+        let key = self.check.key();
+        let index = totals.iter().position(|total| total.check.key() == key);
+        index.unwrap_or(totals.len())
+    }
+
+    /// Merges this total into the one at `index`, or appends it. A higher rank replaces a lower one, and equal ranks
+    /// add up.
     fn add_ranked<R: Ord>(
         self,
+        index: usize,
         totals: &mut Vec<CheckTotal>,
         rank: fn(&Check) -> R,
     ) -> &CheckTotal {
-        let key = self.check.key();
-        let Some(index) = totals.iter().position(|total| total.check.key() == key) else {
+        if index == totals.len() {
             return totals.push_mut(self);
-        };
+        }
 
         let total = &mut totals[index];
         match rank(&self.check).cmp(&rank(&total.check)) {

@@ -17,7 +17,17 @@ use strum::VariantArray;
 
 /// The type of a fault.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema, VariantArray,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    Deserialize,
+    Serialize,
+    JsonSchema,
+    VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
 #[schemars(extend("x-common" = ["pause", "crash", "shutdown", "power-loss", "disk-loss", "slow-disk", "slow-network", "partition", "link-stall", "link-delay"]))]

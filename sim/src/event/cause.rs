@@ -6,7 +6,7 @@
 use isrlab_protocol::profile::Defect;
 
 /// The reason for a violation. The events suggest it, and [`crate::Simulation::run`] confirms a defect with its fix.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Cause {
     /// The producer did not wait for a response.
     AcksZero,

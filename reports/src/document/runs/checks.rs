@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 
+use indexmap::IndexMap;
 use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{
@@ -92,13 +93,15 @@ pub(super) fn groups(
     results: &PlanResults,
     is_wanted: impl Fn(&CheckTotal) -> bool,
 ) -> Vec<Group<'_>> {
-    let totals = results.checks.iter().filter(|total| is_wanted(total));
-    let keyed = totals.map(|total| {
+    let mut groups = IndexMap::<_, Vec<_>>::new();
+    for total in results.checks.iter().filter(|total| is_wanted(total)) {
         let key = (total.check.key(), total.check.status, total.outcome);
-        (key, total)
-    });
-    let groups = grouped(keyed).into_iter();
-    groups.map(|(_, totals)| Group { totals }).collect()
+        groups.entry(key).or_default().push(total);
+    }
+    groups
+        .into_values()
+        .map(|totals| Group { totals })
+        .collect()
 }
 
 /// Returns the checks that did not pass, the most serious first.
@@ -138,7 +141,12 @@ pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
     let mut problems: Vec<Problem<'_>> = Vec::new();
     for (_, mut others) in by_cause {
         let main = others.remove(0);
-        match problems
+        let candidates = if main.is_loss() {
+            &mut problems[..]
+        } else {
+            &mut []
+        };
+        match candidates
             .iter_mut()
             .find(|earlier| earlier.main.is_same_loss(&main))
         {
