@@ -232,23 +232,24 @@ impl Outages {
         commit, and for some of that time no record waited there. The load must run then, and reach each partition \
         every second, as with partition = \"round-robin\"";
 
-    /// Returns the [impaired](Self::impaired) periods that the load missed. Those that are no longer listed all count.
+    /// Returns the [impaired](Self::impaired) periods that the load missed, among the listed ones.
     ///
     /// The load *missed* a period if no late record waited during more than the threshold of it. `observed` has the
     /// outages that count, and `impaired` the periods of the same partition.
-    fn missed_periods(&self, impaired: &Timeline, observed: &Timeline) -> Timeline {
+    fn missed_periods(
+        &self,
+        impaired: &Timeline,
+        observed: &Timeline,
+    ) -> impl Iterator<Item = Outage> {
         let is_missed =
-            |period: &&Outage| period.length() - observed.overlap(period) > self.threshold;
-        Timeline {
-            listed: impaired.listed.iter().filter(is_missed).copied().collect(),
-            omitted: impaired.omitted,
-        }
+            |period: &Outage| period.length() - observed.overlap(period) > self.threshold;
+        impaired.listed.iter().copied().filter(is_missed)
     }
 
     /// Returns the length of the longest period of one partition that the load missed; 0 if it missed none.
     pub fn missed(&self, impaired: &Timeline, observed: &Timeline) -> SimDuration {
         let missed = self.missed_periods(impaired, observed);
-        let lengths = missed.listed.iter().map(Outage::length);
+        let lengths = missed.map(|period| period.length());
         lengths.max().unwrap_or_default()
     }
 
@@ -266,7 +267,11 @@ impl Outages {
     pub fn with_missed(&self) -> Timelines {
         let mut all = self.observed.clone();
         for (timeline, impaired) in all.partitions.iter_mut().zip(&self.impaired.partitions) {
-            let missed = self.missed_periods(impaired, timeline);
+            let missed = Timeline {
+                listed: self.missed_periods(impaired, timeline).collect(),
+                // The periods that are no longer listed all count.
+                omitted: impaired.omitted,
+            };
             timeline.add_all(&missed);
             all.cluster.add_all(&missed);
         }
