@@ -88,7 +88,9 @@ impl LogVersions {
         }
 
         match *event {
-            NodeEvent::HighWatermark { replica, .. }
+            // The first append in an epoch begins a stint, by which a share group identifies the log.
+            NodeEvent::Appended { replica, .. }
+            | NodeEvent::HighWatermark { replica, .. }
             | NodeEvent::Truncated { replica, .. }
             | NodeEvent::Deleted { replica, .. }
             | NodeEvent::BecameLeader(replica)

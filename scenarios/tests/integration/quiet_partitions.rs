@@ -1,8 +1,8 @@
-//! The checks of lags skip the quiet partitions of mirrors and share groups. That changes no result.
+//! The checks and reports of lags skip the quiet partitions of mirrors and share groups. That changes no result.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::event::{Event, Observer};
+use isrlab_sim::event::{Event, Interest, Observer};
 
 use crate::outcome::simulate;
 
@@ -16,7 +16,7 @@ topic = [
 ]
 producer = [{ name = "app", topic = "orders", rate = "5/s", partition = "round-robin" }]
 mirror = [{ name = "dr", source = "orders", target = "copy", tasks.max = 2, offset.flush.interval.ms = "7s" }]
-share-group = [{ name = "workers", topic = "orders", members = 2, describe.interval = "3s" }]
+share-group = [{ name = "workers", topic = "orders", members = 2, describe.interval = "1s", describe.gap = "300ms" }]
 fault = [
     { name = "pause", kind = "pause", broker = 2, at = "4s", for = "2s" },
     { name = "stop", kind = "mirror-crash", at = "9s", restart.after = "4s" },
@@ -27,11 +27,19 @@ fault = [
 
 #[derive(Default)]
 struct Lags {
+    is_traced: bool,
     totals: Vec<String>,
     of_partitions: usize,
 }
 
 impl Observer for Lags {
+    fn interest(&self) -> Interest {
+        Interest {
+            messages: self.is_traced,
+            ..Interest::default()
+        }
+    }
+
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             Event::Lag(sample) if sample.is_total => self.totals.push(format!("{at} {sample:?}")),
@@ -46,11 +54,14 @@ fn totals_are_the_same_if_each_check_visits_all_partitions() {
     let scenario = Scenario::parse(SCENARIO, "quiet.toml").unwrap();
     let mut spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
 
-    // A check visits all partitions if the observer gets their samples.
+    // A check visits all partitions if the observer gets their samples, and a report if it gets their steps.
     let [(all, all_summary), (few, few_summary)] =
         [spec.lag.check_interval, spec.duration].map(|interval| {
             spec.lag.partition_interval = interval;
-            let mut lags = Lags::default();
+            let mut lags = Lags {
+                is_traced: interval != spec.duration,
+                ..Lags::default()
+            };
             let summary = simulate(&spec, 1, &mut lags);
             (lags, summary)
         });

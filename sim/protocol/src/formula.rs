@@ -213,7 +213,8 @@ impl Formula {
     /// Whether it is the [recommended](Self::recommended) formula of its kind of reader.
     #[inline]
     pub fn is_recommended(&self) -> bool {
-        ReaderKind::ALL.map(Self::recommended).contains(self)
+        *self == Self::recommended(ReaderKind::Mirror)
+            || *self == Self::recommended(ReaderKind::ShareGroup)
     }
 
     /// Whether the user wrote this formula.

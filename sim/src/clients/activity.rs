@@ -4,6 +4,7 @@
 //! read the result. Checks skip all other partitions, so a large topic with few records costs little.
 
 use crate::view::LogVersions;
+use isrlab_protocol::Offset;
 use isrlab_protocol::controller::PartitionIndex;
 
 /// The partitions that a check of the lags visits.
@@ -21,6 +22,8 @@ pub(super) struct Activity {
     seen: Vec<(PartitionIndex, u32)>,
     is_active: Vec<bool>,
     active: Vec<usize>,
+    /// The latest result of [`Self::first_needed`] for each partition.
+    first_needed: Vec<Offset>,
 }
 
 impl Activity {
@@ -30,6 +33,7 @@ impl Activity {
         Activity {
             is_active: vec![true; seen.len()],
             active: (0..seen.len()).collect(),
+            first_needed: vec![0; seen.len()],
             seen,
         }
     }
@@ -65,6 +69,19 @@ impl Activity {
     /// Returns the active partitions. After [`Self::update`], they are in ascending order.
     pub(super) fn active(&self) -> &[usize] {
         &self.active
+    }
+
+    /// Returns each partition's index among all topics, and the first offset that the reader may still read there.
+    /// `compute` gives that offset for an active partition.
+    pub(super) fn first_needed(
+        &mut self,
+        compute: impl Fn(usize) -> Offset,
+    ) -> impl Iterator<Item = (usize, Offset)> {
+        for &index in &self.active {
+            self.first_needed[index] = compute(index);
+        }
+        let partitions = self.seen.iter().map(|(partition, _)| partition.index());
+        partitions.zip(self.first_needed.iter().copied())
     }
 
     /// Ends a check. Only the partitions for which `stays_active` is true remain active.

@@ -53,10 +53,16 @@ impl ClientContext<'_> {
         self.observer.emit(self.now, event);
     }
 
+    /// Whether the observer wants the events that only a trace of messages needs.
+    #[inline]
+    pub(super) fn is_traced(&self) -> bool {
+        self.environment.monitor.tracker().interest.messages
+    }
+
     /// Emits an event that only a trace of messages needs.
     #[inline]
     pub(super) fn trace(&mut self, event: Event<'_>) {
-        if self.environment.monitor.tracker().interest.messages {
+        if self.is_traced() {
             self.emit(event);
         }
     }

@@ -125,7 +125,7 @@ pub(crate) struct LagSum {
     /// When the oldest end offset was read.
     pub end_read_at: Option<SimTime>,
     /// When the oldest progress was read.
-    progress_read_at: Option<SimTime>,
+    pub progress_read_at: Option<SimTime>,
     pub rises: ExcessRises,
     pub drained: Drained,
 }

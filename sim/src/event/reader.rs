@@ -47,13 +47,17 @@ pub(crate) struct MirrorSample<'a> {
     pub is_renewed_by_checks: bool,
 }
 
-/// When a mirror last renewed the end offsets of partitions that need no new sample for that.
+/// When a reader last read the inputs of its lags, in the partitions that need no new sample for that.
 #[derive(Clone, Copy)]
-pub(crate) struct Renewals {
-    /// The earliest of the leaders' latest polls; `None` if polls renew no partition.
-    pub oldest_poll: Option<SimTime>,
-    /// The latest check of the lags.
-    pub check: SimTime,
+pub(crate) enum Renewals {
+    Mirror {
+        /// The earliest of the leaders' latest polls; `None` if polls renew no partition.
+        oldest_poll: Option<SimTime>,
+        /// The latest check of the lags.
+        check: SimTime,
+    },
+    /// The earliest times among the latest reports of all partitions; `None` if none has a report.
+    Share(Option<ReportTimes>),
 }
 
 /// A step of a mirror in one partition. Offsets are those of the source.
@@ -113,6 +117,19 @@ pub(crate) struct ShareView<'a> {
     pub acknowledged: u64,
     /// The records that members have accepted or rejected, or that reached the delivery limit.
     pub finished: u64,
+}
+
+/// When the group coordinator read the two inputs of a share group's lag.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReportTimes {
+    pub summary_at: SimTime,
+    pub end_at: SimTime,
+}
+
+/// The state of a share group's partition, with the times of its latest report.
+pub(crate) struct ShareSample<'a> {
+    pub view: ShareView<'a>,
+    pub reported: Option<ReportTimes>,
 }
 
 // Kafka's ids of the acknowledgement types (KIP-932).

@@ -63,6 +63,8 @@ pub(crate) enum ShareEvent {
     ExpireFetches(BrokerIndex),
     /// The next step in the timer queue of this partition is due.
     Step(PartitionIndex),
+    /// The group coordinator reads an input of the lags, in the cohort of partitions with this index.
+    Read(u32),
 }
 
 /// A node that uses [`Effects`](isrlab_protocol::node::Effects).

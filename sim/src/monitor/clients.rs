@@ -7,7 +7,7 @@ use crate::engine::SimDuration;
 use crate::event::Stream;
 use crate::event::reader::{
     Handback, MirrorEvent, MirrorSample, MirrorView, ReaderPartition, Renewals,
-    SharePartitionEvent, ShareView,
+    SharePartitionEvent, ShareSample, ShareView,
 };
 use crate::spec::ClusterSpec;
 use crate::summary::LagCheck;
@@ -39,8 +39,7 @@ pub(crate) struct ReaderState {
     pub cycle: SimDuration,
     /// The indices of the partitions to sample, in ascending order. The others are as in their last sample.
     pub selected: Vec<usize>,
-    /// `None` for a share group.
-    pub renewals: Option<Renewals>,
+    pub renewals: Renewals,
 }
 
 impl Monitor {
@@ -166,7 +165,7 @@ impl Monitor {
         spec: &ClusterSpec,
         view: &View<'_>,
         sources: LagSources<
-            impl Fn(ReaderPartition) -> ShareView<'a>,
+            impl Fn(ReaderPartition) -> ShareSample<'a>,
             impl Fn(ReaderPartition) -> MirrorSample<'a>,
             impl Fn(ReaderKind, usize) -> ReaderState,
         >,
@@ -218,9 +217,7 @@ impl Monitor {
                 }
 
                 let mut total = sums.total();
-                if let Some(renewals) = state.renewals {
-                    renew(&mut total, formula, renewals);
-                }
+                renew(&mut total, formula, state.renewals);
                 let check = LagCheck {
                     kind,
                     actor,

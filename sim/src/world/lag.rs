@@ -8,7 +8,7 @@ use super::{Cluster, view};
 use crate::clients::{MirrorTask, ShareGroup, Visit};
 use crate::engine::SimDuration;
 use crate::event::Observer;
-use crate::event::reader::ReaderPartition;
+use crate::event::reader::{ReaderPartition, Renewals};
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::{LagSources, LagTimer, ReaderState, Readers, Reporter};
 use isrlab_protocol::formula::ReaderKind;
@@ -86,10 +86,10 @@ impl Cluster {
             groups.iter_mut().for_each(|group| group.refresh(cx))
         });
         self.read_lags(timer, observer);
+        self.keep_batch_sizes();
 
         self.mirrors.iter_mut().for_each(MirrorTask::end_check);
         self.share_groups.iter_mut().for_each(ShareGroup::end_check);
-        self.keep_batch_sizes();
     }
 
     /// Lets each mirror and share group find the partitions that the `timer` must visit.
@@ -111,8 +111,11 @@ impl Cluster {
 
     /// Keeps the batch sizes that a mirror or share group may still read.
     pub(super) fn keep_batch_sizes(&mut self) {
-        let mirrors = self.mirrors.iter().flat_map(MirrorTask::first_needed);
-        let groups = self.share_groups.iter().flat_map(ShareGroup::first_needed);
+        let mirrors = self.mirrors.iter_mut().flat_map(MirrorTask::first_needed);
+        let groups = self
+            .share_groups
+            .iter_mut()
+            .flat_map(ShareGroup::first_needed);
         self.arena.records.keep_from(mirrors.chain(groups));
     }
 
@@ -136,18 +139,18 @@ impl Cluster {
         let cycle_max = self.spec.duration / CYCLES_PER_RUN_MIN;
         let tasks_of = |reader| &self.mirrors[self.spec.lag.tasks_of(reader)];
         let sources = LagSources {
-            share: |id: ReaderPartition| self.share_groups[id.reader].view(id.index),
+            share: |id: ReaderPartition| self.share_groups[id.reader].sample(id.index),
             mirror: |id: ReaderPartition| MirrorTask::sample(tasks_of(id.reader), id.index),
             reader: |kind, reader: usize| match kind {
                 ReaderKind::ShareGroup => ReaderState {
                     cycle: self.share_groups[reader].cycle(now).min(cycle_max),
                     selected: self.share_groups[reader].selected().to_vec(),
-                    renewals: None,
+                    renewals: Renewals::Share(self.share_groups[reader].oldest_report()),
                 },
                 ReaderKind::Mirror => ReaderState {
                     cycle: tasks_of(reader)[0].cycle.min(cycle_max),
                     selected: MirrorTask::selected(tasks_of(reader)),
-                    renewals: Some(MirrorTask::renewals(tasks_of(reader))),
+                    renewals: MirrorTask::renewals(tasks_of(reader)),
                 },
             },
         };

@@ -254,10 +254,9 @@ impl MirrorTask {
     }
 
     /// Returns each source with the lowest offset that this task or a restarted one may read.
-    pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
-        self.partitions
-            .iter()
-            .map(|partition| (partition.source.index(), partition.first_needed()))
+    pub(crate) fn first_needed(&mut self) -> impl Iterator<Item = (usize, Offset)> {
+        let activity = &mut self.readings.activity;
+        activity.first_needed(|index| self.partitions[index].first_needed())
     }
 
     /// Whether a step belongs to an earlier generation, or to a flush that has already ended.

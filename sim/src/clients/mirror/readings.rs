@@ -152,7 +152,7 @@ impl MirrorTask {
     pub(crate) fn renewals(tasks: &[Self]) -> Renewals {
         let polls = tasks.iter().flat_map(|task| &task.readings.polls);
         let of_parked = polls.filter(|polls| polls.parked > 0);
-        Renewals {
+        Renewals::Mirror {
             oldest_poll: of_parked.map(|polls| polls.read_at).min(),
             check: tasks[0].readings.checked_at,
         }

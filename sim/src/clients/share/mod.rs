@@ -7,6 +7,7 @@
 //! - [`requests`] handles a member's request at a broker.
 //! - [`partition`] has the state of the records, which the leader writes to the share coordinator.
 //! - [`writes`] has the faults of those writes.
+//! - [`describe`] has the group coordinator, which reports the lags.
 //!
 //! These details of Kafka are not simulated:
 //!
@@ -17,6 +18,7 @@
 //! - Here share fetches are served in order of arrival, and never by a replaced leader. They wait for
 //!   `fetch.min.bytes` even in old segments.
 
+mod describe;
 mod member;
 mod partition;
 mod requests;
@@ -25,13 +27,14 @@ mod writes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use self::describe::Reports;
 use self::member::Member;
 use self::partition::Partition;
 use self::requests::{EmptyRead, Waiting};
 use super::ClientContext;
 use super::activity::{Activity, Visit};
 use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
-use crate::event::reader::{ReaderPartition, ShareView};
+use crate::event::reader::{ReaderPartition, ReportTimes, ShareSample, ShareView};
 use crate::hardware::scheduled::{NodeId, ShareEvent};
 use crate::spec::{ClusterSpec, ShareGroupSpec, WriteFault};
 use crate::summary::LagSummary;
@@ -53,6 +56,7 @@ pub(crate) struct ShareGroup {
     /// The index of `partitions[0]` among the partitions of all topics.
     first_partition: usize,
     activity: Activity,
+    reports: Reports,
     /// For each partition, the latest step of the group there, if that was a read without records.
     empty_reads: Vec<Option<EmptyRead>>,
     /// The requests without a response at each broker, in the order of their arrival.
@@ -99,13 +103,14 @@ impl ShareGroup {
 
         let phases = cluster.timer_phases;
         let describe_at = phases.first(streams, &actor, "describe", spec.describe_interval);
+        let reports = Reports::new(index, indices.len(), describe_at, cx);
         let mut partitions = Vec::with_capacity(indices.len());
         for (number, &partition) in indices.iter().enumerate() {
             let id = ReaderPartition {
                 reader: usize::from(index),
                 index: number,
             };
-            partitions.push(Partition::new(id, &spec, partition, describe_at, cx));
+            partitions.push(Partition::new(id, &spec, partition, cx));
         }
 
         ShareGroup {
@@ -115,6 +120,7 @@ impl ShareGroup {
             first_partition: indices[0].index(),
             empty_reads: vec![None; indices.len()],
             activity: Activity::new(indices.into_iter()),
+            reports,
             waiting: vec![Vec::new(); cx.config.brokers],
             spec,
         }
@@ -130,15 +136,14 @@ impl ShareGroup {
     fn partition(&mut self, index: PartitionIndex) -> &mut Partition {
         let number = index.index() - self.first_partition;
         self.activity.activate(number);
+        self.reports.on_step(number);
         self.empty_reads[number] = None;
         &mut self.partitions[number]
     }
 
-    /// Returns the partitions of its topic, without borrowing the group.
-    fn indices(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
-        (self.first_partition as u32..)
-            .map(PartitionIndex)
-            .take(self.partitions.len())
+    /// Returns the group's partition with this index as one among the partitions of all topics.
+    fn partition_index(&self, index: usize) -> PartitionIndex {
+        PartitionIndex((self.first_partition + index) as u32)
     }
 
     pub(crate) fn on_event(&mut self, event: ShareEvent, cx: &mut ClientContext<'_>) {
@@ -146,6 +151,7 @@ impl ShareGroup {
             ShareEvent::Member(id) => self.member(id).advance(cx),
             ShareEvent::RetryFetches(broker, partition) => self.retry(broker, partition, cx),
             ShareEvent::ExpireFetches(broker) => self.expire(broker, cx),
+            ShareEvent::Read(cohort) => self.read_cohort(cohort, cx),
             ShareEvent::Step(partition) => {
                 if let Some(broker) = self.partition(partition).on_timer(cx) {
                     self.retry(broker, partition, cx);
@@ -155,10 +161,9 @@ impl ShareGroup {
     }
 
     /// Returns each partition's index, and the first offset that the group may still read there.
-    pub(crate) fn first_needed(&self) -> impl Iterator<Item = (usize, Offset)> {
-        self.partitions
-            .iter()
-            .map(|partition| (partition.index.index(), partition.first_needed()))
+    pub(crate) fn first_needed(&mut self) -> impl Iterator<Item = (usize, Offset)> {
+        self.activity
+            .first_needed(|index| self.partitions[index].first_needed())
     }
 
     pub(crate) fn add_counts(&self, summary: &mut LagSummary) {
@@ -213,6 +218,19 @@ impl ShareGroup {
     /// Returns the state of its partition with this index.
     pub(crate) fn view(&self, index: usize) -> ShareView<'_> {
         self.partitions[index].view()
+    }
+
+    /// Returns the same with the times of the partition's latest report.
+    pub(crate) fn sample(&self, index: usize) -> ShareSample<'_> {
+        ShareSample {
+            view: self.view(index),
+            reported: self.reports.latest(index),
+        }
+    }
+
+    /// Returns the earliest times among the latest reports of all partitions.
+    pub(crate) fn oldest_report(&self) -> Option<ReportTimes> {
+        self.reports.oldest()
     }
 
     /// Returns the normal time for one poll and its records.

@@ -34,21 +34,10 @@ pub(super) struct Waiting {
 
 /// A read that has found no records in a partition. Until the log or the group's state there changes, another read
 /// at that broker would find none either, and change nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct EmptyRead {
     broker: BrokerIndex,
     log_version: u32,
-}
-
-impl EmptyRead {
-    #[inline]
-    fn now(broker: BrokerIndex, partition: PartitionIndex, cx: &ClientContext<'_>) -> Self {
-        let log_version = cx.environment.log_versions.of(partition);
-        EmptyRead {
-            broker,
-            log_version,
-        }
-    }
 }
 
 impl Waiting {
@@ -76,8 +65,9 @@ impl ShareGroup {
                 request
             }
             Body::Closed if self.spec.settings.rules.releases_on_disconnect() => {
-                for index in self.indices() {
-                    self.partition(index).release(broker, member, cx);
+                for index in 0..self.partitions.len() {
+                    let partition = self.partition_index(index);
+                    self.partition(partition).release(broker, member, cx);
                 }
                 return;
             }
@@ -103,13 +93,17 @@ impl ShareGroup {
         }
 
         let requested_count = request.partitions.len();
-        request.partitions.retain(|&partition| {
+        // The broker leads each partition in which it would repeat an empty read.
+        let is_led = |&partition: &PartitionIndex| {
             let leads = |slot| cx.view().replica(partition, slot).state().is_leading();
-            self.is_quiet(broker, partition, cx)
-                || cx.config.partitions[partition]
-                    .slot_of(broker)
-                    .is_some_and(leads)
-        });
+            let slot = cx.config.partitions[partition].slot_of(broker);
+            slot.is_some_and(leads)
+        };
+        let mut changed = self.changed(broker, &request.partitions, cx);
+        if !changed.iter().all(is_led) {
+            request.partitions.retain(is_led);
+            changed.retain(is_led);
+        }
         if request.partitions.is_empty() && requested_count > 0 {
             done_at += ERROR_DELAY;
         }
@@ -123,7 +117,7 @@ impl ShareGroup {
             deadline: cx.now + self.spec.client.consumer.longest_wait(),
             done_at,
         };
-        let has_ended = self.try_complete(broker, &waiting, cx);
+        let has_ended = self.try_complete(broker, &waiting, &changed, cx);
         if !has_ended {
             let event = ShareEvent::ExpireFetches(broker);
             cx.schedule(waiting.deadline, Scheduled::Share(self.index, event));
@@ -131,16 +125,20 @@ impl ShareGroup {
         }
     }
 
-    /// Whether a broker leads a partition, and a read there would repeat an [`EmptyRead`].
-    #[inline]
-    fn is_quiet(
+    /// Returns the `partitions` in which a read at a broker would not repeat an [`EmptyRead`].
+    fn changed(
         &self,
         broker: BrokerIndex,
-        partition: PartitionIndex,
+        partitions: &[PartitionIndex],
         cx: &ClientContext<'_>,
-    ) -> bool {
-        self.empty_reads[partition.index() - self.first_partition]
-            == Some(EmptyRead::now(broker, partition, cx))
+    ) -> Vec<PartitionIndex> {
+        let versions = &cx.environment.log_versions;
+        let has_changed = |&partition: &PartitionIndex| {
+            self.empty_reads[partition.index() - self.first_partition].is_none_or(|read| {
+                read.log_version != versions.of(partition) || read.broker != broker
+            })
+        };
+        partitions.iter().copied().filter(has_changed).collect()
     }
 
     /// Starts all partitions at the group's first request. Does nothing at later ones.
@@ -162,7 +160,8 @@ impl ShareGroup {
             if cx.now < request.deadline {
                 return true;
             }
-            let has_ended = self.try_complete(broker, request, cx);
+            let changed = self.changed(broker, &request.partitions, cx);
+            let has_ended = self.try_complete(broker, request, &changed, cx);
             !has_ended
         });
         self.waiting[broker] = waiting;
@@ -187,17 +186,20 @@ impl ShareGroup {
             if !has_records {
                 return true;
             }
-            let has_ended = self.try_complete(broker, request, cx);
+            let changed = self.changed(broker, &request.partitions, cx);
+            let has_ended = self.try_complete(broker, request, &changed, cx);
             !has_ended
         });
         self.waiting[broker] = waiting;
     }
 
     /// Responds to a request unless it has to wait. Returns whether it has ended.
+    /// Of its partitions, only the [`changed`](Self::changed) ones can have records.
     fn try_complete(
         &mut self,
         broker: BrokerIndex,
         request: &Waiting,
+        changed: &[PartitionIndex],
         cx: &mut ClientContext<'_>,
     ) -> bool {
         let Waiting {
@@ -210,7 +212,7 @@ impl ShareGroup {
             return true;
         }
 
-        let mut response = self.read(broker, request, cx);
+        let mut response = self.read(broker, request, changed, cx);
         if request.may_wait(cx.now) && response.acquired.is_empty() {
             return false;
         }
@@ -229,17 +231,16 @@ impl ShareGroup {
         &mut self,
         broker: BrokerIndex,
         request: &Waiting,
+        changed: &[PartitionIndex],
         cx: &mut ClientContext<'_>,
     ) -> ShareResponse {
         let mut readable = Vec::new();
-        let mut quiet = 0;
-        for &index in &request.partitions {
-            if self.is_quiet(broker, index, cx) {
-                quiet += 1;
-            } else if let Some(offsets) = self.partition(index).prepare_read(broker, cx) {
+        for &index in changed {
+            if let Some(offsets) = self.partition(index).prepare_read(broker, cx) {
                 readable.push((index, offsets));
             }
         }
+        let quiet = request.partitions.len() - changed.len();
         let settings = self.spec.client.consumer;
         let rules = self.spec.settings.rules;
         let max_bytes = rules.partition_max_bytes(&settings, readable.len() + quiet);
@@ -251,8 +252,10 @@ impl ShareGroup {
         for (index, offsets) in &readable {
             self.partition(*index).cached_offset = Some(offsets.start);
             if offsets.is_empty() {
-                self.empty_reads[index.index() - self.first_partition] =
-                    Some(EmptyRead::now(broker, *index, cx));
+                self.empty_reads[index.index() - self.first_partition] = Some(EmptyRead {
+                    broker,
+                    log_version: cx.environment.log_versions.of(*index),
+                });
             }
         }
         readable.retain(|(_, offsets)| !offsets.is_empty());

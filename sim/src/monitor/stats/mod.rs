@@ -112,6 +112,11 @@ impl Stats {
         self.totals.events
     }
 
+    /// Makes the current event count as the `count` events whose work it does.
+    pub(crate) fn count_merged_events(&mut self, count: usize) {
+        self.totals.events += count as u64 - 1;
+    }
+
     #[inline(always)]
     pub(super) fn fetches(&self) -> u64 {
         self.totals.fetches

@@ -3,8 +3,9 @@
 //! - The *leader* keeps the state of each record in memory. It delivers records to members; see [`delivery`].
 //! - The *share coordinator* persists that state. A *write* sends it there, and a new leader reads it back.
 //! - The *group coordinator* computes the lag from two reads: the persisted summary, and then the log's end offset.
+//!   [`super::describe`] decides when.
 //!
-//! The messages between the three are [`ShareStep`]s in a timer queue, and do not use the simulated network.
+//! The messages between the first two are [`ShareStep`]s in a timer queue, and do not use the simulated network.
 //! Brokers do not notify the group of new leaders. [`Partition::refresh_leader`] looks for a new one before each step.
 
 mod delivery;
@@ -46,13 +47,6 @@ enum ShareStep {
     },
     /// The leader releases the records whose acquisition locks have expired.
     LockCheck,
-    /// To compute the lag, the group coordinator reads the state summary, and later the end offset.
-    FirstRead,
-    /// The group coordinator reads the end offset. It got `summary` at the time `read_at`.
-    SecondRead {
-        read_at: SimTime,
-        summary: StateSummary,
-    },
     /// The scenario makes the leader lose its memory, and read the persisted state.
     FailOver,
     /// The scenario raises the log start offset, only for this group.
@@ -68,8 +62,6 @@ impl ShareStep {
             ShareStep::WriteArrives { .. } => "write-arrives",
             ShareStep::WriteResponse { .. } => "write-answered",
             ShareStep::LockCheck => "lock-timeout-check",
-            ShareStep::FirstRead => "first-reading",
-            ShareStep::SecondRead { .. } => "second-reading",
             ShareStep::FailOver => "fail-over",
             ShareStep::MoveLogStart(_) => "log-start-moves",
             ShareStep::Alter(_) => "offset-altered",
@@ -129,6 +121,8 @@ pub(super) struct Partition {
     led_by: Process,
     /// The state that the share coordinator has stored.
     persisted: ShareState,
+    /// The summary that the group coordinator last read.
+    read_summary: StateSummary,
     /// The log of the last leader that the group reached.
     log: Log,
     /// The number of this leader's last write that the share coordinator has stored, or 0.
@@ -165,7 +159,6 @@ impl Partition {
         id: ReaderPartition,
         spec: &Arc<ShareGroupSpec>,
         index: PartitionIndex,
-        describe_at: SimTime,
         cx: &mut ClientContext<'_>,
     ) -> Self {
         // The environment retries the group's fetches when the partition's high watermark moves.
@@ -200,6 +193,7 @@ impl Partition {
                 broker: cx.config.partitions[index].hosts[0].broker,
                 incarnation: Generation::default(),
             },
+            read_summary: persisted.summary(),
             persisted,
             log: Log {
                 stint: StintId::EMPTY,
@@ -223,7 +217,6 @@ impl Partition {
         };
         partition.take_over(cx);
 
-        partition.timers.add(describe_at, ShareStep::FirstRead);
         for &at in &spec.fail_overs {
             partition.timers.add(at, ShareStep::FailOver);
         }
@@ -424,17 +417,6 @@ impl Partition {
         self.emit(SharePartitionEvent::Moved, cx);
     }
 
-    /// Whether the group coordinator gets a response from the leader. The coordinator has no fixed
-    /// broker, so any other broker that reaches the leader can be it.
-    fn coordinator_reaches(leader: BrokerIndex, cx: &ClientContext<'_>) -> bool {
-        let mut others = (0..cx.brokers.len() as u16)
-            .map(BrokerIndex)
-            .filter(|&broker| broker != leader);
-        // The link between two brokers is the one that a follower would fetch over.
-        cx.brokers.len() == 1
-            || others.any(|broker| !cx.environment.network.cannot_fetch(broker, leader))
-    }
-
     /// Takes the next step, or postpones it until the leader responds. Returns the broker that
     /// retries its waiting fetches now.
     pub(super) fn on_timer(&mut self, cx: &mut ClientContext<'_>) -> Option<BrokerIndex> {
@@ -442,13 +424,7 @@ impl Partition {
             .refresh_leader(cx)
             .filter(|&broker| !cx.environment.machines[broker].is_paused());
         let step = self.timers.next()?;
-        let is_possible = match step {
-            ShareStep::LockCheck => leader.is_some(),
-            ShareStep::FirstRead | ShareStep::SecondRead { .. } => {
-                leader.is_some_and(|broker| Self::coordinator_reaches(broker, cx))
-            }
-            _ => true,
-        };
+        let is_possible = leader.is_some() || step != ShareStep::LockCheck;
 
         let before = self.retry_triggers();
         if is_possible {
@@ -492,25 +468,6 @@ impl Partition {
             }
             ShareStep::WriteResponse { write, error } => self.complete_write(&write, error, cx),
             ShareStep::LockCheck => self.expire_locks(cx),
-
-            ShareStep::FirstRead => {
-                self.emit(SharePartitionEvent::SummaryRead, cx);
-                self.timers.add(
-                    now + self.spec.describe_gap,
-                    ShareStep::SecondRead {
-                        read_at: now,
-                        summary: self.summary(),
-                    },
-                );
-            }
-            ShareStep::SecondRead { read_at, summary } => {
-                self.describe(summary, cx);
-                // The second read may have waited for a leader.
-                self.timers.add(
-                    now.max(read_at + self.spec.describe_interval),
-                    ShareStep::FirstRead,
-                );
-            }
 
             ShareStep::FailOver => self.take_over(cx),
             ShareStep::MoveLogStart(offset) => {
@@ -574,8 +531,17 @@ impl Partition {
         }
     }
 
-    /// The group coordinator has read the summary and the end offset, and reports the lag.
-    fn describe(&self, summary: StateSummary, cx: &mut ClientContext<'_>) {
+    /// The group coordinator reads the persisted summary.
+    pub(super) fn read_summary(&mut self, cx: &mut ClientContext<'_>) {
+        self.trace("first-reading", None, cx);
+        self.emit(SharePartitionEvent::SummaryRead, cx);
+        self.read_summary = self.summary();
+    }
+
+    /// The group coordinator reads the end offset, and reports the lag.
+    pub(super) fn read_end_offset(&self, cx: &mut ClientContext<'_>) {
+        self.trace("second-reading", None, cx);
+        let summary = self.read_summary;
         let is_lag_known =
             summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
         let response = share_offset(Ok(summary), Some(self.log.high_watermark));

@@ -10,7 +10,7 @@ use super::excuse::Excuse;
 use super::mirror_excuses::Excuses;
 use super::reports::{Reports, Round};
 use crate::engine::SimTime;
-use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView, Renewals};
+use crate::event::reader::{ByFormula, MirrorEvent, MirrorSample, MirrorView};
 use crate::event::{LagParts, LagSample, LagSum};
 use crate::monitor::tracker::MirrorProgress;
 use crate::view::View;
@@ -42,8 +42,13 @@ fn by_renewal<T>(formula: &Formula, poll: T, check: T) -> Option<T> {
 }
 
 /// Completes the `total` of a mirror's partitions with the end offsets that were renewed.
-pub(crate) fn renew(total: &mut LagSum, formula: &Formula, renewals: Renewals) {
-    let renewed_at = by_renewal(formula, renewals.oldest_poll, Some(renewals.check)).flatten();
+pub(super) fn renew(
+    total: &mut LagSum,
+    formula: &Formula,
+    oldest_poll: Option<SimTime>,
+    check: SimTime,
+) {
+    let renewed_at = by_renewal(formula, oldest_poll, Some(check)).flatten();
     if let Some((oldest, renewed_at)) = total.end_read_at.as_mut().zip(renewed_at) {
         *oldest = as_read(renewed_at.into()).min(*oldest);
     }

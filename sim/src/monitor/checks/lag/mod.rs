@@ -15,12 +15,11 @@ mod unprocessed;
 use std::collections::BTreeSet;
 
 use self::mirror::MirrorRecord;
-pub(crate) use self::mirror::renew;
 use self::share::ShareRecord;
 use crate::engine::SimTime;
 use crate::event::reader::{
-    Handback, MirrorEvent, MirrorSample, MirrorView, ReaderPartition, SharePartitionEvent,
-    ShareView,
+    Handback, MirrorEvent, MirrorSample, MirrorView, ReaderPartition, Renewals,
+    SharePartitionEvent, ShareSample, ShareView,
 };
 use crate::event::{Evaluations, LagSample, LagSum};
 use crate::monitor::report::{Judge, Reporter};
@@ -31,6 +30,19 @@ use crate::view::View;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::formula::{Formula, ReaderKind};
 use isrlab_protocol::share::{MemberId, OffsetRange, SharePartition, ShareState, StateBatch};
+
+/// Completes the `total` of a reader's partitions with the times at which it read the inputs of a formula.
+pub(crate) fn renew(total: &mut LagSum, formula: &Formula, renewals: Renewals) {
+    match renewals {
+        Renewals::Mirror { oldest_poll, check } => {
+            mirror::renew(total, formula, oldest_poll, check)
+        }
+        Renewals::Share(oldest) => {
+            total.end_read_at = oldest.map(|times| times.end_at);
+            total.progress_read_at = oldest.map(|times| times.summary_at);
+        }
+    }
+}
 
 /// The state of each partition of each reader. A [`ReaderPartition`] has both indices.
 #[derive(Clone, Debug)]
@@ -167,7 +179,7 @@ impl LagChecker {
         view: &View<'_>,
         (id, name): (ReaderPartition, &'a str),
         formula: (usize, &'a Formula),
-        state: ShareView<'a>,
+        state: ShareSample<'a>,
         at: SimTime,
     ) -> (LagSample<'a>, LagSum) {
         self.share_groups[id.reader][id.index].sample(view, name, state, formula, at)

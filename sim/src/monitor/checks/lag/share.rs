@@ -13,7 +13,7 @@ use super::reports::{Reports, Round};
 use super::share_excuses::Excuses;
 use super::unprocessed::Unprocessed;
 use crate::engine::SimTime;
-use crate::event::reader::{Handback, SharePartitionEvent, ShareView};
+use crate::event::reader::{Handback, SharePartitionEvent, ShareSample, ShareView};
 use crate::event::{Cause, Evaluation, LagParts, LagSample, LagSum};
 use crate::monitor::tracker::{readable_by_share_group, share_backlog};
 use crate::spec::ShareGroupSpec;
@@ -28,22 +28,6 @@ use isrlab_protocol::share::{
     MemberId, OffsetRange, RecordState, ShareOffset, SharePartition, ShareSettings, ShareState,
     StateBatch, StateSummary,
 };
-
-/// The group coordinator's last response, and when it read the inputs.
-#[derive(Clone, Copy, Debug, Default)]
-struct ReportedLag {
-    summary_at: Option<SimTime>,
-    end_at: Option<SimTime>,
-    response: Option<ShareOffset>,
-}
-
-/// A read of the summary by the group coordinator.
-#[derive(Clone, Copy, Debug, Default)]
-struct SummaryReading {
-    at: SimTime,
-    /// The true number of completed offsets at that time.
-    completed: Offset,
-}
 
 /// The leader's offsets just before it handles the response to a write.
 #[derive(Clone, Copy, Debug, Default)]
@@ -62,14 +46,15 @@ pub(super) struct ShareRecord {
     unprocessed: Unprocessed,
     deliveries: Deliveries,
     writes_in_flight: u32,
-    /// The latest read of the summary.
-    summary_read: SummaryReading,
+    /// The true number of completed offsets at the latest read of the summary.
+    completed_at_read: Offset,
     /// The times that the number of completed offsets fell, for example because a new leader lacked a write.
     setbacks: u64,
     before_write: BeforeWrite,
     /// The suspected cause of a wrong lag. A run with its fix confirms it.
     suspect: Cause,
-    reported: ReportedLag,
+    /// The group coordinator's last response.
+    response: Option<ShareOffset>,
     /// One for each formula.
     pub(super) reports: Vec<Reports>,
 }
@@ -136,11 +121,11 @@ impl ShareRecord {
             unprocessed: Unprocessed::new(group),
             deliveries: Deliveries::default(),
             writes_in_flight: 0,
-            summary_read: Default::default(),
+            completed_at_read: 0,
             setbacks: 0,
             before_write: Default::default(),
             suspect: Cause::Unknown,
-            reported: ReportedLag::default(),
+            response: None,
             reports: formulas.iter().cloned().map(Reports::new).collect(),
         }
     }
@@ -187,29 +172,25 @@ impl ShareRecord {
             SharePartitionEvent::SummaryRead => {
                 self.check_records(leader, judge);
                 check_skips_deleted(state, judge);
-                self.on_summary_read(state, judge.now);
+                self.on_summary_read(state);
             }
             SharePartitionEvent::Described {
                 summary, response, ..
             } => {
                 self.check_lags(summary, state, judge);
-                self.reported = ReportedLag {
-                    summary_at: Some(self.summary_read.at),
-                    end_at: Some(judge.now),
-                    response: Some(response),
-                };
+                self.response = Some(response);
             }
         }
     }
 
     /// Notes the group's true progress, and counts a setback if it has fallen since the previous read.
-    fn on_summary_read(&mut self, state: ShareView<'_>, at: SimTime) {
+    fn on_summary_read(&mut self, state: ShareView<'_>) {
         let end = state.high_watermark;
         let completed = end - backlog_below(state, end);
-        if completed < self.summary_read.completed {
+        if completed < self.completed_at_read {
             self.setbacks += 1;
         }
-        self.summary_read = SummaryReading { at, completed };
+        self.completed_at_read = completed;
     }
 
     /// Restarts the delivery counts from the `saved` state, which the leader has just loaded.
@@ -256,11 +237,14 @@ impl ShareRecord {
         &self,
         view: &View<'_>,
         actor: &'a str,
-        state: ShareView<'a>,
+        sample: ShareSample<'a>,
         (index, formula): (usize, &'a Formula),
         at: SimTime,
     ) -> (LagSample<'a>, LagSum) {
-        let age = |read: Option<SimTime>| read.map(|read| (at - read).into());
+        let ShareSample {
+            view: state,
+            reported,
+        } = sample;
         let leader = state.leader;
         let reports = &self.reports[index];
         let lag = LagSample {
@@ -274,24 +258,22 @@ impl ShareRecord {
             drained: reports.drained,
             backlog: share_backlog(view, self.partition, state),
             processed: state.acknowledged,
-            end_age_ms: age(self.reported.end_at),
-            progress_age_ms: age(self.reported.summary_at),
+            end_age_ms: reported.map(|times| (at - times.end_at).into()),
+            progress_age_ms: reported.map(|times| (at - times.summary_at).into()),
             parts: LagParts::Share {
                 leader,
                 persisted: state.persisted,
                 high_watermark: view.committed(self.partition).end,
                 finished: state.finished,
-                described: self.reported.response,
+                described: self.response,
                 unprocessed: self
                     .unprocessed
                     .count(state, readable_by_share_group(view, self.partition, state)),
                 has_deleted: self.unprocessed.has_deleted,
             },
         };
-        (
-            lag,
-            LagSum::of(&lag, self.reported.end_at, self.reported.summary_at),
-        )
+        // A report can be renewed without a new sample, so only the total gets its times.
+        (lag, LagSum::of(&lag, None, None))
     }
 
     /// Returns an excuse if the leader has a known bug that skips records or moves the start offset back.
