@@ -17,7 +17,7 @@ use isrlab_sim::event::Cause;
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Entry, Headline, Item, Mark, Section};
-use crate::group::{grouped, grouped_by};
+use crate::group::grouped;
 use crate::human::{capitalized, counted, joined, listed, plural};
 use crate::wording::{self, Among};
 
@@ -128,18 +128,24 @@ pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
 
     // These two causes do not say that violations are related. For example, several bugs can be unknown.
     let is_specific = |cause: &Cause| !matches!(cause, Cause::Unknown | Cause::OwnFormula);
-    let keyed = groups.into_iter().map(|group| {
-        let cause = group.check().cause.filter(is_specific);
-        ((cause, group.is_loss()), group)
-    });
-    // An allowed loss ranks below a failure with the same cause, but must not become a mere addition to it.
-    let by_cause = grouped_by(keyed, |&(main, main_is_loss), &(cause, is_loss)| {
-        main.is_some() && main == cause && (main_is_loss || !is_loss)
-    });
+    let mut by_cause: Vec<Vec<Group<'_>>> = Vec::new();
+    for group in groups {
+        // An allowed loss ranks below a failure with the same cause, but must not become a mere addition to it.
+        let related = group.check().cause.filter(is_specific).and_then(|cause| {
+            by_cause.iter().position(|related| {
+                let main = &related[0];
+                main.check().cause == Some(cause) && (main.is_loss() || !group.is_loss())
+            })
+        });
+        match related {
+            Some(index) => by_cause[index].push(group),
+            None => by_cause.push(vec![group]),
+        }
+    }
 
     // One election can drop records for several reasons, but a reader sees one loss.
     let mut problems: Vec<Problem<'_>> = Vec::new();
-    for (_, mut others) in by_cause {
+    for mut others in by_cause {
         let main = others.remove(0);
         let candidates = if main.is_loss() {
             &mut problems[..]
