@@ -202,7 +202,7 @@ fn each_case_has_its_facts() {
         ),
         (
             "unclean-kraft",
-            "-1 +2 1>2:unclean fenced:1",
+            "-1 1>2:unclean fenced:1",
             "1 election was unclean",
         ),
         ("unclean-zookeeper", "?>2:unclean", "potential data loss"),

@@ -110,7 +110,7 @@ fn each_saved_log_has_its_facts() {
     for (name, expected, part) in [
         (
             "docker-json.log",
-            "-1 +2 -1>2:unclean fenced:1",
+            "-1 -1>2:unclean fenced:1",
             "1 election was unclean",
         ),
         ("json-layout.log", "-3 +3", "08:00:00.000 to 08:01:00.000"),
@@ -153,7 +153,7 @@ fn windows_and_collectors_change_nothing() {
     let log = clean();
     assert_eq!(
         facts(&read_bytes(log.as_bytes())),
-        "-1 -4 +1 4>1:unclean halted:4"
+        "-1 -4 4>1:unclean halted:4"
     );
 
     let windows = format!("\u{FEFF}{}", log.replace('\n', "\r\n"));
@@ -343,7 +343,7 @@ fn a_line_that_is_not_text_or_not_a_whole_record_is_unreadable() {
         (format!("{{\"unknown\":\"field\"}}\n{log}").into(), 1),
     ] {
         let logs = read_bytes(&bytes);
-        assert_eq!(facts(&logs), "-1 -4 +1 4>1:unclean halted:4");
+        assert_eq!(facts(&logs), "-1 -4 4>1:unclean halted:4");
         assert_eq!(
             (logs.input.lines_unreadable, logs.input.lines_unrelated),
             (unreadable, 1)

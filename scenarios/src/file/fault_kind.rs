@@ -38,9 +38,7 @@ pub enum FaultKind {
     #[schemars(extend("x-clause" = "{broker} pauses"))]
     Pause,
     /// The process of a broker is killed. Its connections close, its logs keep all records, and its
-    /// high watermarks fall back to their last checkpoint.
-    ///
-    /// It stays down until its restart.
+    /// high watermarks fall back to their last checkpoint. It stays down until its restart.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} crashes"))]
     Crash,

@@ -102,6 +102,10 @@ fn the_book_has_every_page_and_links_only_to_itself() {
 fn pages_that_any_file_names_exist() {
     let mut missing = Vec::new();
     for file in files(root()) {
+        // The results of an earlier version name the pages of that version.
+        if file.starts_with(root().join("cli/tests/stored")) {
+            continue;
+        }
         let Ok(text) = fs::read_to_string(&file) else {
             continue;
         };

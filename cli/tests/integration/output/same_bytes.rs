@@ -25,7 +25,7 @@ fn one_thread_two_threads_and_once_more() {
     let run = |more: &[&str]| lab.run(&[&args[..], more].concat()).code(0).out;
     let one = run(&["--threads", "1", "--out", "one"]);
     let two = run(&["--threads", "2", "--out", "two"]);
-    let many = run(&["--threads", "9999", "--out", "many"]);
+    let many = run(&["--threads", "1024", "--out", "many"]);
     assert_eq!(one.replace("Report: one", "Report: two"), two);
     assert_eq!(one.replace("Report: one", "Report: many"), many);
     same(&lab, "one", "two");

@@ -43,7 +43,7 @@ fn scenarios_run_with_their_rule_settings_and_load() {
         ("counterexample.toml", 0),
         ("fuzz/new-disk-not-elected.toml", 1),
     ] {
-        lab.run_line(&format!("replay {line} --no-files"))
+        lab.run_line(&format!("isrlab replay {line} --no-files"))
             .code(code);
     }
 }
@@ -53,7 +53,7 @@ fn each_folder_repeats() {
     let lab = stored();
     for name in FOLDERS {
         // The tables of three folders have changed, and the fourth has a failure.
-        let line = format!("replay {name} --no-files --format json");
+        let line = format!("isrlab replay {name} --no-files --format json");
         let got = lab.run_line(&line).code(1).json();
         assert_eq!(got["repetition"]["version"], "0.1.0");
 
@@ -72,7 +72,7 @@ fn each_folder_repeats() {
 #[test]
 fn isrlab_knows_each_folder_as_its_own() {
     let lab = stored();
-    let replay = |name| lab.run_line(&format!("replay recorded.toml --out {name}"));
+    let replay = |name| lab.run_line(&format!("isrlab replay recorded.toml --out {name}"));
     replay("replay")
         .code(2)
         .err_has("holds the results of `isrlab replay mine.toml");

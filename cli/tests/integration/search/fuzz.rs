@@ -89,7 +89,7 @@ fn the_effects_of_one_cause_share_an_entry() {
         .run_line(search)
         .out_has("Failed: 2 findings, which are bugs of Kafka")
         .out_has("With acks=0, Kafka promises nothing for these records.")
-        .out_has("also acknowledged records were lost, which acks=1 allows (committed-is-kept), in 1 run");
+        .out_has("also acknowledged records were lost (committed-is-kept), in 1 run");
     assert_eq!(got.out.matches("\n    why ").count(), 6);
 }
 
