@@ -290,10 +290,17 @@ def trace(scenario: Scenario, **options: Any) -> Any:
     """
     import pandas
 
-    lines = _output("trace", scenario, **options, format="jsonl")
-    # As one array, the events are parsed in one call and share their keys.
-    events = json.loads("[" + lines.rstrip().replace("\n", ",") + "]")
-    return pandas.DataFrame(events)
+    frames = []
+    with tempfile.TemporaryDirectory(prefix="isrlab-") as temporary:
+        path = Path(temporary, "trace.jsonl")
+        _output("trace", scenario, **options, format="jsonl", out=path)
+        with path.open(encoding="utf-8") as file:
+            # Parsed events need far more memory than their frame, so only one block is kept.
+            while lines := file.readlines(1 << 20):
+                frames.append(pandas.DataFrame(json.loads(f"[{','.join(lines)}]")))
+
+    # A block in which a field is always null has no type for it.
+    return pandas.concat(frames, ignore_index=True).infer_objects()
 
 
 def show(name: str) -> str:
@@ -459,7 +466,7 @@ def _failure(process: subprocess.CompletedProcess[str], error: dict[str, Any]) -
 
 
 def _output(subcommand: str, source: Any, **options: Any) -> str:
-    """Runs a command that writes no files, and returns what it prints."""
+    """Runs a command that has no folder of results, and returns what it prints."""
     with tempfile.TemporaryDirectory(prefix="isrlab-") as temporary:
         process = _call(_command(subcommand, source, options, Path(temporary)), Path(temporary))
     if process.returncode != 0:
