@@ -63,14 +63,17 @@ pub struct LoggedRun<'a> {
     pub summary: &'a RunSummary,
 }
 
+/// An episode with an outage, and the events of its incident.
+type OutageEpisode = (Impact, Rc<[BrokerEvent]>);
+
 /// An index of a run's events, in which causes are looked up.
 ///
 /// Each `of_*` method explains an event at the time `at`. It returns sentences, the immediate cause first.
 pub(super) struct Causes<'a> {
     pub run: LoggedRun<'a>,
     pub partitions: Vec<PartitionHistory>,
-    /// The episodes with an outage in order of time, by the partition's name. Each has the events of its incident.
-    outage_episodes: BTreeMap<String, Vec<(Impact, Rc<[BrokerEvent]>)>>,
+    /// The episodes with an outage in order of time, by the partition's name.
+    outage_episodes: BTreeMap<String, Vec<OutageEpisode>>,
     /// The occurrences of each fault, by its index.
     occurrences: Vec<Vec<Occurrence>>,
     /// The elections of each partition, in order of time.
