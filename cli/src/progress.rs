@@ -95,7 +95,15 @@ pub(crate) fn check_with_progress(plan: &Plan, is_shown: bool) -> Result<(), Run
     let started = AtomicUsize::new(0);
     plan.check_with(crate::interrupt::control(), |cell| {
         let index = started.fetch_add(1, Ordering::Relaxed);
-        display.update(|_| display.step("checking combination", index, plan.cells()));
+        display.update(|elapsed| {
+            let step = display.step("checking combination", index, plan.cells());
+            let left = time_left(index as f64 / plan.cells() as f64, elapsed);
+            // A search for a threshold does not know its number of runs.
+            match plan.find {
+                Some(_) => step + &left,
+                None => format!("{step}{left}, and then {} runs", plan.runs()),
+            }
+        });
         plan.prepare(cell).map(drop)
     })
 }
@@ -121,14 +129,11 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
         display.update(|elapsed| {
             let (done, message) = describe(progress, elapsed);
             display.bar.set_position((done * 100.0) as u64);
-            let mut line = format!("{:.0} %: {message}", done * 100.0);
-            if done > 0.0 {
-                line += &format!(
-                    "; about {:.0} s left",
-                    elapsed.as_secs_f64() * (1.0 - done) / done
-                );
-            }
-            line
+            format!(
+                "{:.0} %: {message}{}",
+                done * 100.0,
+                time_left(done, elapsed)
+            )
         });
     };
 
@@ -136,6 +141,17 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
         stop: &crate::interrupt::catch(),
         progress,
     })
+}
+
+/// Returns the end of a line that estimates the remaining time from the fraction that is `done`; empty at the start.
+fn time_left(done: f64, elapsed: Duration) -> String {
+    if done <= 0.0 {
+        return String::new();
+    }
+    format!(
+        "; about {:.0} s left",
+        elapsed.as_secs_f64() * (1.0 - done) / done
+    )
 }
 
 /// Shows one line of progress. Dropping it clears the line from a terminal.

@@ -35,6 +35,7 @@ pub use build::InputFile;
 pub use build::clients::client_profile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use build::supported::{client_reads, has_effect};
+pub use build::work::DURATION_MAX;
 pub use document::expression::Comparison;
 pub use expect::{
     Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Margin, Measurement,

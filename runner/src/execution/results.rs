@@ -454,10 +454,10 @@ impl PlanResults {
     /// Returns the expectations for which no run has a check; none while runs are missing.
     pub(crate) fn unchecked(&self) -> impl Iterator<Item = &Expectation> {
         let scenario = &self.plan.scenario;
-        scenario.expectations().iter().filter(|expectation| {
-            let id = CheckId::Expectation(expectation.index());
-            self.is_complete() && self.about(id).next().is_none()
-        })
+        let ids = self.checks.iter().map(|total| &total.check.id);
+        let checked: BTreeSet<_> = ids.filter_map(CheckId::expectation).collect();
+        let all = scenario.expectations().iter();
+        all.filter(move |expectation| self.is_complete() && !checked.contains(&expectation.index()))
     }
 
     /// Returns a check for each of `expectations`, or one for all if the scenario is a demonstration.

@@ -4,7 +4,7 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::file::{
     Expect, Fault, FaultKind, Fuzz, NonZeroDuration, Packets, ScenarioFile,
 };
-use isrlab_scenarios::{Expectation, Scenario};
+use isrlab_scenarios::{DURATION_MAX, Expectation, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::spec::{ADDED_QUIET_TIME_MAX, Arrivals, ClusterSpec};
 
@@ -91,7 +91,9 @@ pub(crate) fn duration(
     {
         quiet_time = quiet_time.max(spec.reconnect_time() * 2);
     }
-    SimDuration::from_secs((end + restart + quiet_time.min(ADDED_QUIET_TIME_MAX)).as_secs())
+    let length = end + restart + quiet_time.min(ADDED_QUIET_TIME_MAX);
+    // The added time must not make a scenario invalid that is within the limit.
+    SimDuration::from_secs(length.as_secs()).min(DURATION_MAX)
 }
 
 /// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.

@@ -13,19 +13,21 @@ const DROPPED: &str = "runs with other faults drop the expectations about other 
 /// The reason why a check that needs the scenario's own faults is not tested.
 const REPLACED: &str = "it is about faults that the search has replaced";
 
-/// Gives the observation of an expectation its index and its place in the user's file.
-/// The scenario of a run keeps only some expectations, so its indexes differ. Returns `None` for any other observation.
+/// Returns a function that gives the observation of an expectation its index and its place in the user's file, and
+/// `None` for any other observation. The scenario of a run keeps only some expectations, so its indexes differ.
 pub(super) fn as_written(
-    observation: &Observation,
     scenario: &Scenario,
     profile: &Profile,
-) -> Option<Observation> {
-    let written = kept_expectations(scenario, profile).nth(observation.id.expectation()?)?;
-    Some(Observation {
-        id: CheckId::Expectation(written.index()),
-        place: scenario.location_of(written),
-        ..observation.clone()
-    })
+) -> impl Fn(&Observation) -> Option<Observation> {
+    let kept: Vec<_> = kept_expectations(scenario, profile).collect();
+    move |observation| {
+        let written = kept.get(observation.id.expectation()?)?;
+        Some(Observation {
+            id: CheckId::Expectation(written.index()),
+            place: scenario.location_of(written),
+            ..observation.clone()
+        })
+    }
 }
 
 /// Returns the checks of the expectations that no run has, each with its reason.

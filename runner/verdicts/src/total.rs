@@ -116,40 +116,36 @@ impl CheckTotal {
         }
     }
 
-    /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
-    pub fn add_to(self, totals: &mut Vec<CheckTotal>) {
-        // A used part outranks one that is unused and allowed.
-        let index = self.index_in(totals);
-        self.add_ranked(index, totals, |check| {
-            let had_records = check.result != Observed::NotTested(Gap::Records);
-            (had_records, rank(check))
-        });
+    /// Adds the totals of `later` runs of a search to the `totals` of their cell. One run that tests a check is enough,
+    /// unless the check `needs_each_run`. Then it is added as in [`Self::add_run_to`].
+    pub fn add_all_to(
+        later: Vec<CheckTotal>,
+        totals: &mut Vec<CheckTotal>,
+        needs_each_run: impl Fn(&Check) -> bool,
+    ) {
+        let indices = Self::indices_in(later.iter().map(|total| &total.check), totals);
+        for (total, index) in later.into_iter().zip(indices) {
+            if needs_each_run(&total.check) {
+                total.add_ranked(index, totals, rank_among_seeds);
+            } else {
+                // A used part outranks one that is unused and allowed.
+                total.add_ranked(index, totals, |check| {
+                    let had_records = check.result != Observed::NotTested(Gap::Records);
+                    (had_records, rank(check))
+                });
+            }
+        }
     }
 
-    /// Adds a later seed to the totals of its cell. The worst outcome counts, among the seeds that did not
-    /// [miss](Observation::was_missed_by_seed) the check.
-    pub fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
-        let index = self.index_in(totals);
-        self.add_ranked(index, totals, rank_among_seeds);
-    }
-
-    /// [Adds](Self::add_seed_to) all checks of a run. `on_failed` gets the total of each check that has failed.
+    /// Adds the checks of a later seed to the totals of its cell. The worst outcome counts, among the seeds that did not
+    /// [miss](Observation::was_missed_by_seed) the check. `on_failed` gets the total of each check that has failed.
     pub fn add_run_to(
         checks: Vec<Check>,
         seed: u64,
         totals: &mut Vec<CheckTotal>,
         mut on_failed: impl FnMut(&CheckTotal),
     ) {
-        // A run can have a check for each of thousands of topics, which is too many to search for each.
-        let keys = totals.iter().map(|total| total.check.key());
-        let mut index_by_key: HashMap<_, _> = keys.zip(0..).collect();
-        let mut unused = totals.len()..;
-        let indices = checks.iter().map(|check| {
-            let index = index_by_key.entry(check.key());
-            *index.or_insert_with(|| unused.next().expect("the range has no end"))
-        });
-        let indices: Vec<usize> = indices.collect();
-
+        let indices = Self::indices_in(checks.iter(), totals);
         for (check, index) in checks.into_iter().zip(indices) {
             let has_failed = check.outcome == Outcome::Failed;
             let total = Self::of_run(check, seed).add_ranked(index, totals, rank_among_seeds);
@@ -159,11 +155,24 @@ impl CheckTotal {
         }
     }
 
-    /// Returns the index of the total of the same check, or else the number of `totals`.
-    fn index_in(&self, totals: &[CheckTotal]) -> usize {
-        let key = self.check.key();
-        let index = totals.iter().position(|total| total.check.key() == key);
-        index.unwrap_or(totals.len())
+    /// Returns the index of each check's total. New checks get the indices after the `totals`, in order.
+    fn indices_in<'a>(
+        checks: impl ExactSizeIterator<Item = &'a Check>,
+        totals: &'a [CheckTotal],
+    ) -> Vec<usize> {
+        if checks.len() == 0 {
+            return Vec::new();
+        }
+
+        // A run can have a check for each of thousands of topics, which is too many to search for each.
+        let keys = totals.iter().map(|total| total.check.key());
+        let mut index_by_key: HashMap<_, _> = keys.zip(0..).collect();
+        let mut unused = totals.len()..;
+        let indices = checks.map(|check| {
+            let index = index_by_key.entry(check.key());
+            *index.or_insert_with(|| unused.next().expect("the range has no end"))
+        });
+        indices.collect()
     }
 
     /// Merges this total into the one at `index`, or appends it. A higher rank replaces a lower one, and equal ranks

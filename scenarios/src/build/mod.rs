@@ -49,9 +49,9 @@ mod sweep;
 mod throttle;
 mod timestamps;
 mod topics;
-mod work;
+pub(crate) mod work;
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 pub(crate) use expect::{Origin, check_formula_names, run_condition};
 use isrlab_protocol::Profile;
@@ -102,6 +102,10 @@ pub(crate) struct Blueprint {
     /// The brokers, sorted by id.
     pub brokers: Vec<BrokerSpec>,
     pub topics: Vec<TopicSpec>,
+    /// The index of each topic, by its name.
+    topic_indexes: HashMap<String, usize>,
+    /// For each topic, the number of partitions of the topics before it.
+    earlier_partitions: Vec<usize>,
     /// Those of the file. A table with `count = N` adds N producers (clones). The client settings depend on the
     /// profile, and are set later.
     producers: Vec<ProducerSpec>,
@@ -139,6 +143,8 @@ impl Blueprint {
             invariants: vec![],
             expectations: vec![],
             topics: vec![],
+            topic_indexes: HashMap::new(),
+            earlier_partitions: vec![],
             producers: vec![],
             recorded_records_max: vec![],
             faults: vec![],
@@ -157,6 +163,15 @@ impl Blueprint {
     /// Builds the topics, producers, mirrors and share groups.
     fn add_topics_and_clients(&mut self, inputs: &mut InputFiles) -> Result<(), Problem> {
         self.topics = topics::build(self)?;
+        let mut partitions = 0;
+        for (index, topic) in self.topics.iter().enumerate() {
+            self.topic_indexes
+                .entry(topic.name.clone())
+                .or_insert(index);
+            self.earlier_partitions.push(partitions);
+            partitions += topic.partitions.len();
+        }
+
         self.producers = clients::producers(self, inputs)?;
         let tables = self.file.producers.iter();
         let maxima = tables.map(|table| inputs.records_max(table.arrivals.as_ref()?));
@@ -400,6 +415,9 @@ impl Blueprint {
 
     /// Returns the index of the topic that `key` names, or of the only topic if the key is absent.
     fn topic(&self, name: Option<&str>, at: &Location, key: &str) -> Result<usize, Problem> {
+        if let Some(&index) = name.and_then(|name| self.topic_indexes.get(name)) {
+            return Ok(index);
+        }
         let names = self.topics.iter().map(|topic| &topic.name);
         find_or_only("topic", name, names, at, key)
     }
@@ -444,10 +462,7 @@ impl Blueprint {
 
     /// Returns the cluster-wide index of a partition.
     fn global_partition(&self, (topic, partition): PartitionRef) -> PartitionIndex {
-        let earlier = self.topics[..topic]
-            .iter()
-            .map(|spec| spec.partitions.len());
-        PartitionIndex((earlier.sum::<usize>() + partition) as u32)
+        PartitionIndex((self.earlier_partitions[topic] + partition) as u32)
     }
 
     /// Returns the brokers that have a replica of a partition at some time of the run.

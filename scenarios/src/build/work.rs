@@ -15,7 +15,7 @@ use crate::text::diagnostic::Problem;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 /// The longest load.
-const DURATION_MAX: SimDuration = SimDuration::from_secs(1_000 * SECONDS_PER_DAY);
+pub const DURATION_MAX: SimDuration = SimDuration::from_secs(1_000 * SECONDS_PER_DAY);
 /// The shortest period that Kafka's settings can have. A shorter one may be a mistaken unit, so it gets fewer steps.
 const KAFKA_PERIOD_MIN: SimDuration = SimDuration::from_millis(1);
 /// The most steps of a timer with such a short period. They take a few seconds.

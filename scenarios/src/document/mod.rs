@@ -93,7 +93,7 @@ impl<T: DeserializeOwned> ScenarioDocument<T> {
     /// Merges and checks the layers. `schema` is that of `T`.
     pub(crate) fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
         // Storage for the copies of texts that `dotted::parse` may make. The table borrows from them.
-        let mut masked_texts = vec![None; sources.0.len()];
+        let mut masked_texts = vec![None; sources.layers.len()];
         let mut table = DeTable::new();
         let mut notes = Vec::new();
         for ((start, layer), masked) in sources.iter().zip(&mut masked_texts) {

@@ -49,7 +49,6 @@ impl Scenario {
             return entries;
         };
 
-        let line_of = sources.line_finder();
         for section in SECTIONS {
             let section_at = self.blueprint.root.entry(section);
             for (index, (name, table)) in tables(&mut values, section).into_iter().enumerate() {
@@ -62,7 +61,7 @@ impl Scenario {
 
                     let span = table_at.entry(key).span;
                     let origin = sources.layer(span).origin();
-                    let place = match line_of(span) {
+                    let place = match sources.line(span) {
                         Some(line) => format!("{origin}:{line}"),
                         None => origin.to_owned(),
                     };

@@ -23,12 +23,12 @@ impl Scenario {
         }
 
         // Spaces keep all other values at their positions.
-        let mut shortened = sources.clone();
-        let mut text = std::mem::take(&mut shortened.0[0].text).into_bytes();
+        let mut shortened = Sources::new(sources.layers.clone());
+        let mut text = std::mem::take(&mut shortened.layers[0].text).into_bytes();
         for (_, list) in &own_lists {
             text[list.span.rest_of_array(list.elements.first()?.span)?].fill(b' ');
         }
-        shortened.0[0].text = String::from_utf8(text).ok()?;
+        shortened.layers[0].text = String::from_utf8(text).ok()?;
         let mut document: ScenarioDocument<ScenarioFile> =
             ScenarioDocument::read(&shortened, SchemaNode::root()).ok()?;
 

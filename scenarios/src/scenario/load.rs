@@ -198,7 +198,7 @@ impl Scenario {
             Origin::File
         };
         let input = ScenarioInput {
-            sources: Sources(layers),
+            sources: Sources::new(layers),
             generated_layer: None,
             ..self.input.clone()
         };
@@ -230,7 +230,7 @@ fn load_layer(first: Layer, inputs: InputFiles) -> Result<Scenario, LoadError> {
 impl ScenarioInput {
     fn new(first: Layer, inputs: InputFiles) -> Self {
         ScenarioInput {
-            sources: Sources(vec![first]),
+            sources: Sources::new(vec![first]),
             generated_layer: None,
             inputs,
             selection: Selection::ALL,

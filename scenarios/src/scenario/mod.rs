@@ -252,7 +252,7 @@ impl Scenario {
                 let text = self.file().to_toml().expect("the values came from TOML");
                 [Layer::scenario(self.origin(), &text)]
             }),
-            None => &self.input.sources.0,
+            None => &self.input.sources.layers,
         }
     }
 
@@ -313,12 +313,8 @@ impl Scenario {
         if self.input.is_from_values() {
             return format!("expect.{}", expectation.index() + 1);
         }
-        let position = self.input.sources.position(expectation.span);
-        format!(
-            "{}:{}",
-            self.origin(),
-            position.map_or(0, |position| position.line)
-        )
+        let line = self.input.sources.line(expectation.span);
+        format!("{}:{}", self.origin(), line.unwrap_or(0))
     }
 
     /// Returns the cluster under a profile, with all defaults.

@@ -205,7 +205,7 @@ fn read<File: DeserializeOwned, T>(
     check: impl FnOnce(File, Location) -> Result<T, Problem>,
 ) -> Result<T, LoadError> {
     // The text is checked alone. As a scenario's layer it becomes the top level, instead of being merged into one.
-    let sources = Sources(vec![Layer::scenario(origin, text)]);
+    let sources = Sources::new(vec![Layer::scenario(origin, text)]);
     ScenarioDocument::read(&sources, schema)
         .and_then(|document| check(document.file, document.root))
         .map_err(|problem| problem.resolve(&sources))

@@ -156,7 +156,7 @@ impl Problem {
     /// Returns the error for a mistake in `text`, which is the argument of an `option` and no layer.
     pub(crate) fn in_argument(self, option: &str, text: &str) -> LoadError {
         let range = self.part.map_or(0..text.len(), |(_, range)| range);
-        let sources = Sources(vec![crate::Layer::scenario(option, text)]);
+        let sources = Sources::new(vec![crate::Layer::scenario(option, text)]);
         LoadError(Box::new(Diagnostic {
             file: option.to_owned(),
             key: String::new(),
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn a_diagnostic_shows_its_line_and_a_caret() {
-        let sources = Sources(vec![crate::Layer::scenario(
+        let sources = Sources::new(vec![crate::Layer::scenario(
             "f.toml",
             "title = \"t\"\nduration = 5\n",
         )]);

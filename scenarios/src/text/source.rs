@@ -5,6 +5,7 @@
 //! So a [`SourceSpan`] alone identifies both a layer and a position in it.
 
 use std::ops::Range;
+use std::sync::OnceLock;
 
 use crate::text::layer::Layer;
 
@@ -68,17 +69,28 @@ impl SourceSpan {
 
 /// The layers of a scenario; at least one. Each has its own range of offsets, so a span identifies its layer.
 #[derive(Clone, Debug)]
-pub(crate) struct Sources(pub Vec<Layer>);
+pub(crate) struct Sources {
+    pub layers: Vec<Layer>,
+    /// The offsets of the line feeds in each layer, once [`Self::line`] has needed them.
+    line_ends: OnceLock<Vec<Vec<usize>>>,
+}
 
 impl Sources {
+    pub(crate) fn new(layers: Vec<Layer>) -> Self {
+        Sources {
+            layers,
+            line_ends: OnceLock::new(),
+        }
+    }
+
     /// Returns the scenario's own file, which is always the first layer.
     pub(crate) fn own_file(&self) -> &Layer {
-        &self.0[0]
+        &self.layers[0]
     }
 
     /// Returns each layer with the offset at which its spans start.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (usize, &Layer)> {
-        self.0.iter().scan(0, |next: &mut usize, layer| {
+        self.layers.iter().scan(0, |next: &mut usize, layer| {
             let is_override = layer.key().is_some();
             let start = if is_override {
                 OVERRIDES_START.max(*next)
@@ -153,18 +165,16 @@ impl Sources {
         (!span.is_override()).then(|| position(text.as_bytes(), range.start))
     }
 
-    /// Returns a function that gives the line of [`Self::position`]. Use it for many spans: it reads the texts only once.
-    pub(crate) fn line_finder(&self) -> impl Fn(SourceSpan) -> Option<usize> {
-        let line_ends = |layer: &Layer| -> Vec<usize> {
-            layer.text().match_indices('\n').map(|(at, _)| at).collect()
-        };
-        let by_layer: Vec<_> = self.iter().map(|(_, layer)| line_ends(layer)).collect();
-        move |span| {
-            let (_, range) = self.locate(span);
-            let earlier_lines =
-                by_layer[self.index_of(span)].partition_point(|&end| end < range.start);
-            (!span.is_override()).then_some(earlier_lines + 1)
-        }
+    /// Returns the line of [`Self::position`]. Use it for many spans: it reads the texts only once.
+    pub(crate) fn line(&self, span: SourceSpan) -> Option<usize> {
+        let line_ends =
+            |layer: &Layer| layer.text().match_indices('\n').map(|(at, _)| at).collect();
+        let by_layer = self
+            .line_ends
+            .get_or_init(|| self.layers.iter().map(line_ends).collect());
+        let (_, range) = self.locate(span);
+        let earlier_lines = by_layer[self.index_of(span)].partition_point(|&end| end < range.start);
+        (!span.is_override()).then_some(earlier_lines + 1)
     }
 
     /// Returns the line in which a span starts; `None` if it may hold a secret.
@@ -227,7 +237,7 @@ mod tests {
 
     #[test]
     fn snippets_mark_the_place_and_stay_in_their_line() {
-        let sources = Sources(vec![Layer::scenario("f", "a = 1\r\n\tkey = [\n1]\n")]);
+        let sources = Sources::new(vec![Layer::scenario("f", "a = 1\r\n\tkey = [\n1]\n")]);
         let snippet = sources.snippet(SourceSpan::from(14..18)).unwrap();
         assert_eq!(
             snippet,
@@ -251,7 +261,7 @@ mod tests {
     #[test]
     fn long_lines_are_cut_around_the_place() {
         let text = format!("{}x{}", "é".repeat(5_000), "é".repeat(5_000));
-        let sources = Sources(vec![Layer::scenario("f", &text)]);
+        let sources = Sources::new(vec![Layer::scenario("f", &text)]);
         let snippet = sources.snippet(SourceSpan::from(10_000..10_001)).unwrap();
         assert_eq!(snippet.text.chars().count(), SNIPPET_CHARS_MAX);
         assert_eq!(snippet.text.chars().nth(snippet.before), Some('x'));

@@ -198,8 +198,9 @@ impl PlanResults {
             cell.end_load_at(run.duration_ns);
 
             let profile = plan.profile(run.cell);
+            let as_written = as_written(&plan.scenario, profile);
             let is_same = |check: &Check| {
-                let written = as_written(check, &plan.scenario, profile);
+                let written = as_written(check);
                 written.as_ref().unwrap_or(check).key() == total.check.key()
             };
             let base = &plan.cases(run.cell)?.base;

@@ -2,7 +2,7 @@
 //!
 //! A run that shows a [`Finding`] can be kept as an [`Example`], so that the user can replay it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -18,7 +18,7 @@ use isrlab_sim::event::{
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::generate::Sequence;
+use super::generate::{AimedPartitions, Sequence};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
 use crate::execution::panic::{Panic, catch_panic};
@@ -38,6 +38,8 @@ pub const BATCH_SEEDS: usize = 128;
 /// A corpus soon has most of the reachable protocol states, and then keeps mutating the same few clusters. Starting
 /// again with an empty corpus finds rare bugs sooner.
 pub const CAMPAIGN_SEEDS: usize = 8_192;
+/// The number of classic runs for each thread whose results are in memory together.
+const CLASSICS_PER_THREAD: usize = 16;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
 /// The number of examples to keep of a finding with an unknown cause. Several different bugs can share such a finding.
@@ -331,15 +333,18 @@ impl Attempt {
     }
 
     /// Returns the run's gap: a reason why the run proves little even if it found no violation, such as a fault during
-    /// which no record was sent. `partitions` are the partitions that the faults targeted.
-    fn gap(&self, plan: &Plan, partitions: &[PartitionIndex]) -> Option<String> {
+    /// which no record was sent. It comes with the index of the first of the `aims` that has it.
+    fn gap(&self, plan: &Plan, aims: &[AimedPartitions]) -> Option<(usize, String)> {
         let faults = self
             .scenario
             .as_ref()
             .map_or(&[][..], |scenario| &scenario.file().faults);
         let has_faults = !faults.is_empty();
         if !has_faults && self.records_failed > 0 {
-            return Some("records failed even without a fault".into());
+            return Some((
+                aims.first()?.index,
+                "records failed even without a fault".into(),
+            ));
         }
 
         let untested = self.checks.iter().find_map(|check| {
@@ -365,7 +370,10 @@ impl Attempt {
             (!check.is_tested() && is_needed)
                 .then(|| format!("{} ({})", check.name, check.evidence))
         });
-        untested.or(self.exposure.gap(faults, partitions).map(String::from))
+        aims.iter().find_map(|aim| {
+            let unexposed = || self.exposure.gap(faults, &aim.partitions).map(String::from);
+            Some((aim.index, untested.clone().or_else(unexposed)?))
+        })
     }
 }
 
@@ -552,12 +560,16 @@ impl Campaign {
             });
             has_time()
         };
-        let runs = parallel(plan.threads, scenarios.len(), |index| {
+        let run = |classic| {
             if !keep_going() {
                 return Ok(None);
             }
-            let draw = || drawn_cell(plan, cell, scenarios[index].clone());
-            let simulate = |cell: &Cell| self.simulate(plan, cell, &keep_going);
+            let scenario = generator
+                .classic_scenario(classic, plan.seeds.first)
+                .map_err(|error| RunError::refused(describe(&error)))?;
+            let draw = || drawn_cell(plan, cell, scenario.clone());
+            // The corpus is empty until the first seed.
+            let simulate = |cell: &Cell| Campaign::default().simulate(plan, cell, &keep_going);
             // All classic sequences run with the first seed.
             let seed_index = 0;
             let attempt = Attempt::new(&generator, &policy, draw, simulate, seed_index);
@@ -565,69 +577,82 @@ impl Campaign {
                 finished.fetch_add(1, Ordering::Relaxed);
             }
             Ok(attempt)
-        })?;
+        };
 
-        self.has_classics = runs.len() == scenarios.len();
-        self.add_classics(sequences, runs, plan, cell);
+        // Both the number of runs and the size of each grow with the topics, so only a batch is kept in memory.
+        // `keep_going` never turns true again, so no batch after an unfinished one has a run.
+        let batches = scenarios.chunks(plan.threads.max(1) * CLASSICS_PER_THREAD);
+        let mut runs = batches
+            .map(|batch| parallel(plan.threads, batch.len(), |index| run(batch[index])))
+            .flatten_ok();
+        for sequence in &sequences {
+            self.add_classic(sequence, &mut runs, plan, cell)?;
+        }
+
+        let added: u64 = self.classics.iter().map(|classic| classic.runs).sum();
+        self.has_classics = added == scenarios.len() as u64;
         Ok(())
     }
 
-    /// Adds the result of each classic sequence, and the checks and examples of its runs.
+    /// Adds the result of a classic sequence, and the checks and examples of its runs.
     ///
-    /// `remaining_runs` has one entry for each scenario of the `sequences`, in order. The list is shorter if the search
-    /// was stopped early.
-    fn add_classics(
+    /// It takes one of the `remaining_runs` for each scenario. They end early if the search was stopped.
+    fn add_classic(
         &mut self,
-        sequences: Vec<Sequence>,
-        mut remaining_runs: Vec<Attempt>,
+        sequence: &Sequence,
+        remaining_runs: impl Iterator<Item = Result<Attempt, RunError>>,
         plan: &Plan,
         cell: usize,
-    ) {
-        for sequence in sequences {
-            let finished = sequence.scenarios.len().min(remaining_runs.len());
-            let runs: Vec<_> = remaining_runs.drain(..finished).collect();
-            let checks = runs.iter().flat_map(|run| &run.checks);
-            let findings = checks.filter_map(|check| Finding::shown_by(check));
-            let findings: Vec<_> = findings.sorted().dedup().collect();
-
-            let gap = sequence
-                .aims
-                .iter()
-                .find_map(|aim| runs.get(aim.scenario_index)?.gap(plan, &aim.partitions));
-            let missing = (runs.len() < sequence.scenarios.len())
-                .then(|| "the search ended early".to_owned());
-            let too_short = sequence
-                .obstacle
-                .as_ref()
-                .filter(|obstacle| obstacle.is_inconclusive())
-                .map(ToString::to_string);
-
-            // A sequence that found a violation is conclusive, even if it left something else untested.
-            let inconclusive = if findings.is_empty() {
-                gap.clone()
-            } else {
-                None
-            };
-            if let Some(reason) = too_short.or(inconclusive) {
-                let gap = Observation::not_tested(Fact::ClassicUntested, reason.as_str());
-                CheckTotal::new(gap, &plan.policy()).add_to(&mut self.checks);
-            }
-
-            // Show only the most basic reason why the sequence proves little. In order: the user's scenario rules the
-            // sequence out, a run left something untested, or some runs are missing.
-            let obstacle = sequence.obstacle.map(|obstacle| obstacle.to_string());
-            self.classics.push(ClassicResult {
-                name: sequence.name.clone(),
-                profile: plan.profile(cell).name().to_owned(),
-                runs: runs.len() as u64,
-                findings,
-                gap: obstacle.or(gap).or(missing),
-            });
-
-            for run in runs {
-                self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
-            }
+    ) -> Result<(), RunError> {
+        let earlier_checks = self.checks.len();
+        let mut runs = 0;
+        let mut findings = BTreeSet::new();
+        let mut gaps = Vec::new();
+        for (scenario, run) in sequence.scenarios.iter().zip(remaining_runs) {
+            let run = run?;
+            runs += 1;
+            findings.extend(
+                run.checks
+                    .iter()
+                    .filter_map(|check| Finding::shown_by(check)),
+            );
+            gaps.extend(run.gap(plan, &scenario.aims));
+            self.add(run, plan, cell, plan.seeds.first, Some(&sequence.name));
         }
+
+        let gap = gaps.into_iter().min().map(|(_, gap)| gap);
+        let missing =
+            (runs < sequence.scenarios.len()).then(|| "the search ended early".to_owned());
+        let obstacle = sequence.obstacle.as_ref();
+        let too_short = obstacle
+            .filter(|obstacle| obstacle.is_inconclusive())
+            .map(ToString::to_string);
+
+        // A sequence that found a violation is conclusive, even if it left something else untested.
+        let inconclusive = gap.clone().filter(|_| findings.is_empty());
+        if let Some(reason) = too_short.or(inconclusive) {
+            let gap = Observation::not_tested(Fact::ClassicUntested, reason.as_str());
+            let count = self.checks.len();
+            CheckTotal::add_all_to(
+                vec![CheckTotal::new(gap, &plan.policy())],
+                &mut self.checks,
+                |_| false,
+            );
+            // A new gap is listed before the checks of its sequence.
+            let added = self.checks.len() - count;
+            self.checks[earlier_checks..].rotate_right(added);
+        }
+
+        // Show only the most basic reason why the sequence proves little. In order: the user's scenario rules the
+        // sequence out, a run left something untested, or some runs are missing.
+        self.classics.push(ClassicResult {
+            name: sequence.name.clone(),
+            profile: plan.profile(cell).name().to_owned(),
+            runs: runs as u64,
+            findings: findings.into_iter().collect(),
+            gap: obstacle.map(ToString::to_string).or(gap).or(missing),
+        });
+        Ok(())
     }
 
     /// Adds the checks and the examples of a run. `classic` names its sequence, and is `None` for a random run.
@@ -662,9 +687,11 @@ impl Campaign {
         }
 
         self.events += run.events;
-        for check in run.checks {
-            CheckTotal::of_run(check, seed).add_to(&mut self.checks);
-        }
+        let totals = run
+            .checks
+            .into_iter()
+            .map(|check| CheckTotal::of_run(check, seed));
+        CheckTotal::add_all_to(totals.collect(), &mut self.checks, |_| false);
     }
 
     /// Adds the `discoveries` of all complete batches to the corpus. It generates their scenarios again from the seeds,
@@ -711,12 +738,17 @@ impl Campaign {
         };
 
         // Two faults of the same kind can give equal checks. Drop the duplicates, so that the run is counted once.
+        let own_parts = plan.scenario.file().parts().collect();
+        let as_written = as_written(&plan.scenario, plan.profile(cell.number));
         let mut checks = Vec::new();
+        let mut indices_by_id: HashMap<CheckId, Vec<usize>> = HashMap::new();
         for check in run.record.checks.drain(..) {
-            let Some(check) = for_search(check, plan, cell) else {
+            let Some(check) = for_search(check, cell, &own_parts, &as_written) else {
                 continue;
             };
-            if !checks.contains(&check) {
+            let indices = indices_by_id.entry(check.id.clone()).or_default();
+            if indices.iter().all(|&index| checks[index] != check) {
+                indices.push(checks.len());
                 checks.push(check);
             }
         }
@@ -774,7 +806,12 @@ fn without_voided_expectations(checks: Vec<Check>, policy: &Policy) -> Vec<Check
 ///
 /// Random faults are expected to do harm, so checks that only report harm are dropped. A single random fault may have
 /// no effect, so the check that a fault took effect is counted for each kind of fault instead.
-fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
+fn for_search(
+    check: Check,
+    drawn: &Cell,
+    own_parts: &HashSet<ScenarioPart>,
+    as_written: impl Fn(&Observation) -> Option<Observation>,
+) -> Option<Check> {
     let observation = match &check.id {
         _ if check.kind.is_harm() || check.kind == CheckKind::Start => return None,
         // Only count the runs that ended before the cluster had settled. The property `recovers` decides whether such a
@@ -794,11 +831,8 @@ fn for_search(check: Check, plan: &Plan, drawn: &Cell) -> Option<Check> {
             }
         }
         // Report an unused part only if the user defined it, and not if the fuzzer added it.
-        CheckId::Part(part) => {
-            let is_users = plan.scenario.file().parts().any(|own| own == *part);
-            return is_users.then_some(check);
-        }
-        CheckId::Expectation(_) => as_written(&check, &plan.scenario, plan.profile(drawn.number))?,
+        CheckId::Part(part) => return own_parts.contains(part).then_some(check),
+        CheckId::Expectation(_) => as_written(&check)?,
         _ => return Some(check),
     };
     Some(Check::new(observation, &drawn.policy))
@@ -864,6 +898,31 @@ fuzz.kinds = ['crash', 'pause']";
             (example.finding.property.as_str(), example.seed),
             ("panic", 6)
         );
+    }
+
+    #[test]
+    fn a_stopped_search_prepares_only_one_scenario_of_each_classic_sequence() {
+        let text = "title = 't'\nduration = '20s'\nbrokers = 3
+topic = [{ name = 'a', replicas = [1, 2, 3] }, { name = 'b', replicas = [2, 3, 1] }]
+producer = [{ name = 'p', topic = 'a', rate = '1/s' }, { name = 'q', topic = 'b', rate = '1/s' }]";
+        let generator = generator(&Plan::replay(Scenario::parse(text, "t").unwrap(), "t"), 0);
+        let most_scenarios = |keep_going: bool| {
+            let sequences = generator.classics(1, &|| keep_going).unwrap();
+            sequences
+                .iter()
+                .map(|sequence| sequence.scenarios.len())
+                .max()
+        };
+        assert_eq!(
+            (most_scenarios(true), most_scenarios(false)),
+            (Some(2), Some(1))
+        );
+    }
+
+    #[test]
+    fn a_scenario_of_the_longest_duration_can_be_searched() {
+        let scenario = Scenario::parse(&TEXT.replace("20s", "1000d"), "t").unwrap();
+        check(&Plan::replay(scenario, "t"), 0).unwrap();
     }
 
     #[test]

@@ -296,9 +296,7 @@ impl Fuzzer {
             classics.extend(campaign.classics);
             events += campaign.events;
             runs_with_findings += campaign.runs_with_findings;
-            for total in campaign.checks {
-                total.add_to(totals);
-            }
+            CheckTotal::add_all_to(campaign.checks, totals, |_| false);
             for example in campaign.examples {
                 example.add_to(&mut examples);
             }
@@ -314,9 +312,9 @@ impl Fuzzer {
                 .and_then(|total| total.seed)
                 .unwrap_or(plan.seeds.first);
             if cell.runs > 0 {
-                for gap in gaps(plan, cell.cell, &totals) {
-                    CheckTotal::new(gap, &plan.policy()).add_to(&mut totals);
-                }
+                let gaps = gaps(plan, cell.cell, &totals).into_iter();
+                let gaps = gaps.map(|gap| CheckTotal::new(gap, &plan.policy()));
+                CheckTotal::add_all_to(gaps.collect(), &mut totals, |_| false);
             }
             results.add_cell(cell, totals);
         }

@@ -192,8 +192,9 @@ pub fn judged(plan: &Plan, mut record: RunRecord) -> RunRecord {
         CheckId::Fact(Fact::LongEnough) => !has_violation,
         _ => true,
     });
+    let as_written = as_written(&plan.scenario, plan.profile(record.cell));
     for check in &mut record.checks {
-        if let Some(written) = as_written(check, &plan.scenario, plan.profile(record.cell)) {
+        if let Some(written) = as_written(check) {
             *check = Check::new(written, &policy);
         }
     }
@@ -236,18 +237,13 @@ impl PlanResults {
             result.add(&record, plan);
             result.cell = combination;
             results.not_validated.append(&mut record.not_validated);
-            for check in record.checks {
-                let needs_each_fault = needs_each_fault(&check, plan);
-                let total = CheckTotal {
-                    cell: Some(record.cell),
-                    ..CheckTotal::of_run(check, record.seed)
-                };
-                if needs_each_fault {
-                    total.add_seed_to(totals);
-                } else {
-                    total.add_to(totals);
-                }
-            }
+            let of_run = record.checks.into_iter().map(|check| CheckTotal {
+                cell: Some(record.cell),
+                ..CheckTotal::of_run(check, record.seed)
+            });
+            CheckTotal::add_all_to(of_run.collect(), totals, |check| {
+                needs_each_fault(check, plan)
+            });
         }
 
         for (combination, Sums { result, mut totals }) in sums {

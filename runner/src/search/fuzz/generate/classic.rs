@@ -7,6 +7,7 @@
 //! The first step must meet a record of the aim's producer. A run without faults shows when that producer sends.
 
 use std::cell::Cell;
+use std::collections::HashMap;
 
 use isrlab_scenarios::file::{Fault, FaultKind, Node, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
@@ -66,21 +67,28 @@ struct Aim<'a> {
 pub(crate) struct Sequence {
     pub name: String,
     /// One scenario for each different set of nodes with the sequence's roles.
-    pub scenarios: Vec<Scenario>,
-    pub aims: Vec<AimedPartitions>,
+    pub scenarios: Vec<ClassicScenario>,
     pub obstacle: Option<Obstacle>,
+}
+
+/// What distinguishes a scenario of a sequence. Each topic can add some, so they hold no copy of the cluster.
+pub(crate) struct ClassicScenario {
+    faults: Vec<Fault>,
+    duration: SimDuration,
+    pub aims: Vec<AimedPartitions>,
 }
 
 /// The partitions that one aim is meant to test.
 pub(crate) struct AimedPartitions {
-    /// The index of the aim's scenario in [`Sequence::scenarios`].
-    pub scenario_index: usize,
+    /// The position of the aim among all aims.
+    pub index: usize,
     /// One of these partitions must get a record during the first step.
     pub partitions: Vec<PartitionIndex>,
 }
 
 impl Generator {
     /// Returns the classic sequences; none for random clusters. `seed` is that of their simulations.
+    /// They lack scenarios once `keep_going` has returned `false`.
     pub(crate) fn classics(
         &self,
         seed: u64,
@@ -98,10 +106,24 @@ impl Generator {
         let aims = aims(&spec, &Sends::of(&spec, length, seed, keep_going));
         let context = self.fault_context(&spec, None);
 
-        CLASSICS
+        let sequences = CLASSICS
             .into_iter()
-            .map(|(name, steps)| self.sequence(name, steps, &aims, &context, seed))
-            .collect()
+            .map(|(name, steps)| self.sequence(name, steps, &aims, &context, keep_going));
+        Ok(sequences.collect())
+    }
+
+    /// Builds a whole scenario of a sequence, for a simulation with `seed`.
+    pub(crate) fn classic_scenario(
+        &self,
+        classic: &ClassicScenario,
+        seed: u64,
+    ) -> Result<Scenario, LoadError> {
+        self.base.with_file(ScenarioFile {
+            seed: Some(seed & i64::MAX as u64),
+            duration: classic.duration.into(),
+            faults: classic.faults.clone(),
+            ..self.template.clone()
+        })
     }
 
     /// Builds the scenarios of one sequence for all `aims`.
@@ -111,14 +133,18 @@ impl Generator {
         steps: &[ClassicStep],
         aims: &[Aim<'_>],
         context: &FaultContext<'_>,
-        seed: u64,
-    ) -> Result<Sequence, LoadError> {
+        keep_going: &dyn Fn() -> bool,
+    ) -> Sequence {
         let spec = context.spec;
-        let mut scenarios: Vec<Scenario> = Vec::new();
-        let mut aimed = Vec::new();
+        let mut scenarios: Vec<ClassicScenario> = Vec::new();
+        let mut index_by_faults = HashMap::new();
         let mut obstacle = aims.is_empty().then_some(Obstacle::NoProducer);
 
-        for aim in aims {
+        for (index, aim) in aims.iter().enumerate() {
+            // One scenario is enough to report the sequence as unfinished.
+            if !scenarios.is_empty() && !keep_going() {
+                break;
+            }
             let faults = match self.faults_of(steps, aim, context) {
                 // No node has the roles of the steps.
                 Ok(faults) if faults.is_empty() && !steps.is_empty() => continue,
@@ -132,31 +158,30 @@ impl Generator {
                 }
             };
 
-            let same = scenarios
-                .iter()
-                .position(|scenario| scenario.file().faults == faults);
-            aimed.push(AimedPartitions {
-                scenario_index: same.unwrap_or(scenarios.len()),
-                partitions: aim.partitions(spec),
-            });
-            if same.is_none() {
-                let mut file = self.template.clone();
-                file.seed = Some(seed);
-                file.duration = self.duration(&faults, file.partition_packets, spec).into();
-                file.faults = faults;
-                scenarios.push(self.base.with_file(file)?);
+            // A fault has floats, and so no hash.
+            let text = serde_json::to_string(&faults).expect("faults are plain data");
+            let same = *index_by_faults.entry(text).or_insert(scenarios.len());
+            if same == scenarios.len() {
+                scenarios.push(ClassicScenario {
+                    duration: self.duration(&faults, self.template.partition_packets, spec),
+                    faults,
+                    aims: Vec::new(),
+                });
             }
+            let partitions = aim.partitions(spec);
+            scenarios[same]
+                .aims
+                .push(AimedPartitions { index, partitions });
         }
 
         if scenarios.is_empty() {
             obstacle.get_or_insert(Obstacle::NoNodes);
         }
-        Ok(Sequence {
+        Sequence {
             name: name.to_owned(),
             scenarios,
-            aims: aimed,
             obstacle,
-        })
+        }
     }
 
     /// Returns the timed faults of the steps for one aim. The error names the limit of the search that forbids them.

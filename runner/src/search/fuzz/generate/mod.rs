@@ -15,7 +15,7 @@ mod cluster;
 mod fault;
 mod random;
 
-pub(crate) use classic::Sequence;
+pub(crate) use classic::{AimedPartitions, Sequence};
 use fault::{FaultContext, weight};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
