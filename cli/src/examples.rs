@@ -14,8 +14,8 @@ use isrlab_reports::human;
 use isrlab_reports::story::{Story, Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, Shrinking};
-use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{CheckKind, Finding, Plan, PlanResults, RunError, parallel};
+use isrlab_runner::shrink::{Shrunk, shrink};
+use isrlab_runner::{CheckKind, Plan, PlanResults, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
 
@@ -220,23 +220,18 @@ fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     let profile = &scenario.profiles()[0].clone();
     let finding = example.finding_in_text(plan);
 
-    let mut run_checks = checks(&scenario, profile)?;
-    if !Finding::all_in(&run_checks).contains(&finding) {
+    let fails_without_faults = example.fails_without_faults;
+    let mut story = Story::of(&scenario, profile, &finding, fails_without_faults)?;
+    if story.is_none() {
         // The search ended the load early, and later events hide the finding.
         let mut file = scenario.file().clone();
         file.duration = SimDuration::from_nanos(example.duration_ns).into();
         scenario = scenario.with_file(file).map_err(RunError::refused)?;
         example.text = scenario.source_text().to_owned();
-        run_checks = checks(&scenario, profile)?;
+        story = Story::of(&scenario, profile, &finding, fails_without_faults)?;
     }
 
-    let story = Story::of(
-        &scenario,
-        profile,
-        &finding,
-        &run_checks,
-        example.fails_without_faults,
-    )?;
+    let story = story.ok_or_else(|| RunError::refused("the run does not have the finding"))?;
     let file = ScenarioFile {
         about: Some(story.text()),
         seed: Some(scenario.seed()),

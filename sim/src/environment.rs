@@ -360,6 +360,10 @@ impl Effects for NodeEffects<'_> {
         self.environment.monitor.tracker().interest.idle_fetches
     }
 
+    fn watches_fetches(&self) -> bool {
+        self.environment.monitor.watches_fetches()
+    }
+
     fn connect(&mut self, leader: BrokerIndex, number: u32) -> (ConnectionId, Generation) {
         self.environment
             .network

@@ -14,8 +14,8 @@ use std::cmp::Reverse;
 use isrlab_protocol::Profile;
 use isrlab_protocol::properties::Property;
 use isrlab_runner::layout::Layout;
-use isrlab_runner::shrink::Shrunk;
-use isrlab_runner::{Check, CheckId, Finding, RunError, Violation, simulate};
+use isrlab_runner::shrink::{Shrunk, observe};
+use isrlab_runner::{Check, CheckId, Finding, RunError, Violation};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Change, PartitionIndex};
@@ -56,33 +56,27 @@ pub struct Story {
 }
 
 impl Story {
-    /// Tells the story of one finding. This repeats the scenario's run, to record its events.
+    /// Runs a scenario, and tells the story of one finding. Returns `None` if the run does not have it.
     ///
-    /// `checks` are those of the first run. With `fails_without_faults`, the story of an expectation says so.
+    /// With `fails_without_faults`, the story of an expectation says so.
     ///
     /// # Errors
-    /// If the scenario is invalid under its profile, or the checks do not have the finding.
+    /// As for [`observe`].
     pub fn of(
         scenario: &Scenario,
         profile: &Profile,
         finding: &Finding,
-        checks: &[Check],
         fails_without_faults: bool,
-    ) -> Result<Story, RunError> {
+    ) -> Result<Option<Story>, RunError> {
         let spec = scenario.cluster_spec(profile)?;
-        let check = checks
-            .iter()
-            .find(|check| Finding::of(check).as_ref() == Some(finding));
-        let check = check.ok_or_else(|| {
-            RunError::refused(format!("the run does not have the finding {finding}"))
-        })?;
-        let violation = check.violation.as_deref();
+        let mut log = RunLog::new(Layout::of(&spec).into()).with_writes();
+        let (checks, summary) = observe(scenario, profile, &mut log)?;
 
-        let mut log = RunLog::new(Layout::of(&spec).into())
-            .with_writes()
-            .with_samples(spec.duration, 1);
-        let summary = simulate(&spec, scenario.seed(), None, &mut log, &mut |_| true)?
-            .ok_or(RunError::Interrupted)?;
+        let is_wanted = |check: &&Check| Finding::of(check).as_ref() == Some(finding);
+        let Some(check) = checks.iter().find(is_wanted) else {
+            return Ok(None);
+        };
+        let violation = check.violation.as_deref();
         let run = LoggedRun {
             log: &log,
             spec: &spec,
@@ -124,11 +118,11 @@ impl Story {
         paragraphs.push(ending);
 
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
-        Ok(Story {
+        Ok(Some(Story {
             diagram: diagram(&drawn.concat(), brokers, &headline),
             headline,
             paragraphs,
-        })
+        }))
     }
 
     /// Tells the story of the shrinker's result, like [`Story::of`].
@@ -136,13 +130,16 @@ impl Story {
     /// # Errors
     /// If its run cannot be repeated.
     pub fn of_shrunk(shrunk: &Shrunk) -> Result<Story, RunError> {
-        Story::of(
+        let finding = &shrunk.finding;
+        let story = Story::of(
             &shrunk.scenario,
             &shrunk.profile,
-            &shrunk.finding,
-            &shrunk.checks,
+            finding,
             shrunk.fails_without_faults,
-        )
+        )?;
+        story.ok_or_else(|| {
+            RunError::refused(format!("the run does not have the finding {finding}"))
+        })
     }
 
     /// Returns the paragraphs in lines of at most 100 characters.

@@ -29,6 +29,11 @@ impl Monitor {
         false
     }
 
+    /// Whether a trace or an invariant reads the single fetches.
+    pub(crate) fn watches_fetches(&self) -> bool {
+        self.tracker.interest.leaders || self.checks.invariants.is_some()
+    }
+
     /// Passes an event to each part that needs it. Call [`Self::tally`] first.
     /// `broker` is the node that emits it, if that is a broker.
     #[inline(always)]

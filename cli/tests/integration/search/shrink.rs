@@ -230,13 +230,7 @@ fn a_failed_expectation_keeps_its_question_and_only_the_failed_clause() {
         let length_ms = (fault.end().unwrap() - fault.at.0).as_millis();
         assert!(length_ms <= 10_000 && length_ms % 1_000 == 0, "{text}");
     }
-    let story = Story::of(
-        &result.scenario,
-        &result.profile,
-        &result.finding,
-        &result.checks,
-        result.fails_without_faults,
-    );
+    let story = Story::of_shrunk(&result);
     let story = story.unwrap().paragraphs.concat();
     for part in [
         "expected produce_wait_ms_max <= 15s",
@@ -252,10 +246,9 @@ fn a_story_says_that_it_leaves_out_other_partitions() {
     let ending = |text: &str| {
         let (scenario, finding) = first_finding(text);
         let profile = &scenario.profiles()[0];
-        let checks = checks(&scenario, profile).unwrap();
         let fails_without_faults = false;
-        let story = Story::of(&scenario, profile, &finding, &checks, fails_without_faults);
-        story.unwrap().paragraphs.pop().unwrap()
+        let story = Story::of(&scenario, profile, &finding, fails_without_faults);
+        story.unwrap().unwrap().paragraphs.pop().unwrap()
     };
     let cluster = r#"
         title = "The leader of three partitions is cut off"
@@ -324,9 +317,9 @@ fn a_story_without_waits_follows_the_changed_or_the_named_partition() {
     for (text, opening) in [(text, "Partition b-0"), (&named, "Partition a-0")] {
         let (scenario, finding) = first_finding(text);
         let profile = &scenario.profiles()[0];
-        let checks = checks(&scenario, profile).unwrap();
         let fails_without_faults = false;
-        let story = Story::of(&scenario, profile, &finding, &checks, fails_without_faults)
+        let story = Story::of(&scenario, profile, &finding, fails_without_faults)
+            .unwrap()
             .unwrap()
             .text();
         assert!(story.starts_with(opening), "{story}");

@@ -2,7 +2,7 @@
 //!
 //! A run that shows a [`Finding`] can be kept as an [`Example`], so that the user can replay it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -156,26 +156,37 @@ impl Example {
 #[derive(Default)]
 struct Exposure {
     active_faults: u32,
-    /// When the first record was sent to each partition.
-    first_sent_at: BTreeMap<PartitionIndex, SimTime>,
-    /// When the latest record was sent to each partition.
-    last_sent_at: BTreeMap<PartitionIndex, SimTime>,
-    /// When the first record was sent to each partition during a fault.
-    first_sent_in_fault_at: BTreeMap<PartitionIndex, SimTime>,
-    /// When the ISR of each partition first shrank.
-    first_shrunk_at: BTreeMap<PartitionIndex, SimTime>,
+    /// Indexed by partition. It ends at the last partition that had an event.
+    partitions: Vec<PartitionTimes>,
+}
+
+/// The times of one partition in an [`Exposure`].
+#[derive(Clone, Default)]
+struct PartitionTimes {
+    first_sent: Option<SimTime>,
+    last_sent: Option<SimTime>,
+    first_sent_in_fault: Option<SimTime>,
+    first_shrunk: Option<SimTime>,
 }
 
 impl Exposure {
+    fn times_of(&mut self, partition: PartitionIndex) -> &mut PartitionTimes {
+        if partition.index() >= self.partitions.len() {
+            self.partitions
+                .resize(partition.index() + 1, PartitionTimes::default());
+        }
+        &mut self.partitions[partition.index()]
+    }
+
     /// Returns why the `faults` of a classic sequence tested none of the `partitions`, for example because no record
     /// was sent during the first fault. Returns `None` if the faults were a real test.
     fn gap(&self, faults: &[Fault], partitions: &[PartitionIndex]) -> Option<&'static str> {
-        // Whether `times` has no entry for any of the partitions. If `before` is set, only earlier entries count.
-        let lacks = |times: &BTreeMap<_, SimTime>, before: Option<SimTime>| {
+        // Whether none of the partitions has this `time`. If `before` is set, only earlier times count.
+        let lacks = |time: fn(&PartitionTimes) -> Option<SimTime>, before: Option<SimTime>| {
             !partitions
                 .iter()
-                .filter_map(|partition| times.get(partition))
-                .any(|&time| before.is_none_or(|end| time < end))
+                .filter_map(|partition| time(self.partitions.get(partition.index())?))
+                .any(|time| before.is_none_or(|end| time < end))
         };
 
         // Faults with the same start form one step. The first step must have had its effect before the second begins.
@@ -183,12 +194,12 @@ impl Exposure {
         let second_step = faults.iter().map(|fault| fault.at.time()).dedup().nth(1);
 
         if first.kind.loses_data() {
-            lacks(&self.first_sent_at, Some(first.at.time()))
+            lacks(|times| times.first_sent, Some(first.at.time()))
                 .then_some("no record was sent before the fault")
-        } else if lacks(&self.first_sent_in_fault_at, second_step) {
+        } else if lacks(|times| times.first_sent_in_fault, second_step) {
             Some("no record was sent during the first fault")
         } else {
-            (second_step.is_some() && lacks(&self.first_shrunk_at, second_step))
+            (second_step.is_some() && lacks(|times| times.first_shrunk, second_step))
                 .then_some("no follower left the ISR during the first fault")
         }
     }
@@ -208,25 +219,25 @@ impl Observer for Exposure {
                 self.active_faults += 1;
                 // A record that was sent at the instant when the fault starts is still in flight, so it counts as sent
                 // during the fault.
-                for (&partition, _) in self
-                    .last_sent_at
-                    .iter()
-                    .filter(|(_, sent_at)| **sent_at == at)
-                {
-                    self.first_sent_in_fault_at.entry(partition).or_insert(at);
+                for times in &mut self.partitions {
+                    if times.last_sent == Some(at) {
+                        times.first_sent_in_fault.get_or_insert(at);
+                    }
                 }
             }
             Event::Change(Change::FaultEnded { .. }) => self.active_faults -= 1,
             Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Shrink => {
-                self.first_shrunk_at.entry(change.partition).or_insert(at);
+                self.times_of(change.partition)
+                    .first_shrunk
+                    .get_or_insert(at);
             }
             Event::Record(RecordEvent::Sent { stream, .. }) => {
-                self.first_sent_at.entry(stream.partition).or_insert(at);
-                self.last_sent_at.insert(stream.partition, at);
-                if self.active_faults > 0 {
-                    self.first_sent_in_fault_at
-                        .entry(stream.partition)
-                        .or_insert(at);
+                let is_in_fault = self.active_faults > 0;
+                let times = self.times_of(stream.partition);
+                times.first_sent.get_or_insert(at);
+                times.last_sent = Some(at);
+                if is_in_fault {
+                    times.first_sent_in_fault.get_or_insert(at);
                 }
             }
             _ => {}

@@ -18,9 +18,10 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
+use isrlab_sim::event::NoObserver;
 use isrlab_sim::spec::invariant::InvariantSpec;
 use oracle::Oracle;
-pub use oracle::checks;
+pub use oracle::{checks, observe};
 use search::{SeedsRequired, ShrinkState};
 use serde::Serialize;
 
@@ -248,7 +249,7 @@ fn prepare(
         }
 
         // Another operand of `&&` would be another failure.
-        let (_, summary) = oracle::run(scenario, profile, scenario.seed(), Control::default())?;
+        let (_, summary) = observe(scenario, profile, &mut NoObserver)?;
         let clause = expectation.failed_clause(&summary);
         file.expectations.push(Expect {
             under: Vec::new(),

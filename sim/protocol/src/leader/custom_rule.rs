@@ -123,7 +123,7 @@ impl<const R: usize> PartitionLeader<R> {
         view
     }
 
-    /// Returns the state of a follower after a fetch at the end of a log that is fully committed.
+    /// Returns the state of a follower after a fetch at the log end. Under a custom rule, all records must be committed.
     pub(crate) fn after_idle_fetch(
         &self,
         settings: &LeaderSettings,

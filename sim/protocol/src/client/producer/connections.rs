@@ -168,8 +168,8 @@ impl Producer {
 
     /// Returns the partitions whose batches need a broker's connection, for their leader or for metadata.
     fn waiting_for(&self, broker: usize) -> impl Iterator<Item = u32> {
-        let queues = self.queues.partitions.clone().zip(&self.queues.all);
-        queues
+        self.queues
+            .used()
             .filter(move |(_, queue)| {
                 let needs_metadata = queue.leader == NONE;
                 queue.state != QueueState::Empty

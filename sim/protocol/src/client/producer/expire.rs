@@ -47,7 +47,8 @@ impl Producer {
     #[cold]
     pub(super) fn expire(&mut self, effects: &mut impl ProducerEffects) {
         let mut next_expiry = SimTime::MAX;
-        for partition in self.queues.partitions.clone() {
+        let mut partitions = self.queues.partitions.clone();
+        while let Some(partition) = self.queues.next_used(&mut partitions) {
             while let Some(id) = self.queues[partition].batches.front() {
                 if self.expires_at(id) > effects.now() {
                     next_expiry = next_expiry.min(self.expires_at(id));
@@ -127,6 +128,7 @@ impl Producer {
 
             // The producer that replaces a closed one has another id, so it does not continue the sequence numbers.
             if self.settings.enable_idempotence {
+                self.queues.mark_used(partition);
                 let queue = &mut self.queues[partition];
                 queue.needs_new_epoch = true;
                 queue.unresolved_sequence = queue.next_sequence;

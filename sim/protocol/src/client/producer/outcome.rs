@@ -117,6 +117,7 @@ impl Producer {
         let now = effects.now();
         let settings = self.settings;
 
+        self.queues.mark_used(batch.partition);
         let queue = &mut self.queues[batch.partition];
         queue.in_flight -= 1;
         self.needs_rebuild = true;
@@ -206,6 +207,7 @@ impl Producer {
     /// (`TransactionManager.markSequenceUnresolved`).
     pub(super) fn mark_unresolved(&mut self, id: BatchId) {
         let batch = &self.batches[id];
+        self.queues.mark_used(batch.partition);
         let queue = &mut self.queues[batch.partition];
         let end_sequence = sequence_after(batch.sequence, batch.records);
         if !queue.is_unresolved() || sequence_precedes(queue.unresolved_sequence, end_sequence) {

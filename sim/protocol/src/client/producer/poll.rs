@@ -36,12 +36,12 @@ impl Producer {
     /// Whether a timer that fires now wakes the thread. It does not if its wait has already ended.
     #[inline]
     pub(super) fn ends_sleep(&self, timer: ProducerTimer, broker: usize, now: SimTime) -> bool {
-        let queues = &self.queues.all;
         match timer {
             ProducerTimer::Linger => self.linger_end(broker) == Some(now),
-            ProducerTimer::Retry => queues
-                .iter()
-                .any(|queue| queue.state == QueueState::Backoff && queue.retry_at <= now),
+            ProducerTimer::Retry => self
+                .queues
+                .used()
+                .any(|(_, queue)| queue.state == QueueState::Backoff && queue.retry_at <= now),
             ProducerTimer::Metadata => true,
             // Their handlers find out whether anything is due.
             ProducerTimer::Connection | ProducerTimer::Expiry => false,
@@ -128,7 +128,7 @@ impl Producer {
     fn is_spinning(&self) -> bool {
         let max_in_flight = self.settings.max_in_flight;
         max_in_flight > 1
-            && self.queues.all.iter().any(|queue| {
+            && self.queues.used().any(|(_, queue)| {
                 let connection = self.connections.get(queue.leader as usize);
                 queue.state == QueueState::AwaitsEarlier
                     && connection.is_some_and(|connection| connection.has_room(max_in_flight))

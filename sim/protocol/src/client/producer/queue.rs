@@ -7,6 +7,8 @@ use std::ops::{Index, IndexMut, Range};
 
 use crate::client::NONE;
 use crate::client::batch::{BatchQueue, ProducerBatch};
+use crate::controller::PartitionIndex;
+use crate::controller::kraft::PartitionSet;
 use crate::produce::sequence_after;
 use crate::time::SimTime;
 
@@ -88,6 +90,10 @@ impl PartitionQueue {
         self.unresolved_sequence != NONE
     }
 
+    fn is_unused(&self) -> bool {
+        self.state == QueueState::Empty && self.batches.front().is_none() && !self.is_unresolved()
+    }
+
     /// Marks a batch as in flight. A first attempt gets its sequence number.
     #[inline]
     pub(crate) fn mark_sent(&mut self, batch: &mut ProducerBatch, now: SimTime) {
@@ -109,6 +115,9 @@ pub(super) struct PartitionQueues {
     pub partitions: Range<u32>,
     /// One queue for each of `partitions`, in the same order.
     pub all: Vec<PartitionQueue>,
+    /// The indexes in `all` of the queues that may be *in use*: they have a batch, are unresolved, or have a state other
+    /// than `Empty`. So a retry need not visit the other partitions.
+    in_use: PartitionSet,
 }
 
 impl PartitionQueues {
@@ -116,7 +125,47 @@ impl PartitionQueues {
         PartitionQueues {
             all: vec![PartitionQueue::NEW; partitions.len()],
             partitions,
+            in_use: PartitionSet::default(),
         }
+    }
+
+    /// Call it when a queue that may be unused gets a batch, or becomes unresolved.
+    #[inline]
+    pub(crate) fn mark_used(&mut self, partition: u32) {
+        self.in_use
+            .insert(PartitionIndex(partition - self.partitions.start));
+    }
+
+    /// Unmarks a queue if it is no longer in use.
+    #[inline]
+    pub(crate) fn unmark_if_unused(&mut self, partition: u32) {
+        if self[partition].is_unused() {
+            self.in_use
+                .remove(PartitionIndex(partition - self.partitions.start));
+        }
+    }
+
+    /// Takes the first partition of `range` whose queue may be in use. The queues may change between two calls.
+    #[inline]
+    pub(crate) fn next_used(&self, range: &mut Range<u32>) -> Option<u32> {
+        let first = self.partitions.start;
+        let found = self
+            .in_use
+            .next(range.start - first)
+            .map(|index| first + index.0);
+        let found = found.filter(|&partition| partition < range.end);
+        debug_assert!(
+            (range.start..found.unwrap_or(range.end)).all(|skipped| self[skipped].is_unused())
+        );
+
+        range.start = found? + 1;
+        found
+    }
+
+    /// Returns the queues that may be in use, with their partitions, in ascending order.
+    pub(crate) fn used(&self) -> impl Iterator<Item = (u32, &PartitionQueue)> {
+        let indexes = self.in_use.iter();
+        indexes.map(|index| (self.partitions.start + index.0, &self.all[index.index()]))
     }
 }
 

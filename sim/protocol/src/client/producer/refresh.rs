@@ -202,23 +202,20 @@ impl Producer {
             ..MetadataRefresh::default()
         };
 
-        let queues = &self.queues.all;
+        let queues = || self.queues.used().map(|(_, queue)| queue);
         if metadata_version > self.metadata_version {
             self.metadata_version = metadata_version;
             self.needs_rebuild = true;
             self.refresh.unchanged_responses = 0;
         } else {
             // The producer repeats the request until every partition with a batch has a leader.
-            self.wants_metadata = queues
-                .iter()
-                .any(|queue| queue.state == QueueState::Leaderless);
+            self.wants_metadata = queues().any(|queue| queue.state == QueueState::Leaderless);
         }
 
         let mut max_age = self.settings.metadata_max_age;
         let is_down = |leader| leader != NONE && !self.is_connected(leader as usize);
         if self.settings.rules.is_librdkafka
-            && queues
-                .iter()
+            && queues()
                 .filter(|queue| queue.state != QueueState::Empty)
                 .any(|queue| is_down(queue.leader))
         {

@@ -227,9 +227,12 @@ impl Producer {
         // The partition that was sent last goes last.
         let partitions = self.queues.partitions.clone();
         let first = self.next_partition;
-        for partition in (first..partitions.end).chain(partitions.start..first) {
-            self.resolve_sequences(partition, effects);
-            self.make_ready(partition, effects);
+        for mut range in [first..partitions.end, partitions.start..first] {
+            while let Some(partition) = self.queues.next_used(&mut range) {
+                self.resolve_sequences(partition, effects);
+                self.make_ready(partition, effects);
+                self.queues.unmark_if_unused(partition);
+            }
         }
 
         self.send_all_ready(effects);

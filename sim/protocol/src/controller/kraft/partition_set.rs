@@ -1,4 +1,4 @@
-//! A bit set of partitions, for the indexes of controllers and brokers.
+//! A bit set of partitions, for the indexes of controllers, brokers and producers.
 //!
 //! Each *word* has 64 partitions. For example, partition 70 is bit 6 of word 1.
 
@@ -16,6 +16,7 @@ pub(crate) struct PartitionSet {
 }
 
 impl PartitionSet {
+    #[inline]
     pub(crate) fn insert(&mut self, partition: PartitionIndex) {
         let (word, bit) = position(partition);
         if word >= self.words.len() {
@@ -54,6 +55,7 @@ impl PartitionSet {
     }
 
     /// Returns the first member at or above `from`. The set may change between two calls.
+    #[inline]
     pub(crate) fn next(&self, from: u32) -> Option<PartitionIndex> {
         let (mut word, bit) = position(PartitionIndex(from));
         let lower_bits = bit - 1;
