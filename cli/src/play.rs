@@ -140,7 +140,7 @@ fn serve(port: u16, start: OpeningScenario) -> Result<ExitCode, RunError> {
         };
 
         // A path is /SECRET/, /SECRET/ACTION or /SECRET/ACTION/TAB.
-        let parts = path[1..].split_once('/');
+        let parts = path.strip_prefix('/').and_then(|path| path.split_once('/'));
         let Some((given, rest)) = parts.filter(|(given, _)| given.len() == SECRET_DIGITS) else {
             return not_found();
         };
