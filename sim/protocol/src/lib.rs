@@ -26,6 +26,7 @@ pub mod membership;
 pub mod mirror;
 pub mod node;
 pub mod partition;
+mod partition_set;
 mod produce;
 pub mod profile;
 pub mod properties;

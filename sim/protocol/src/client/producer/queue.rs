@@ -7,8 +7,7 @@ use std::ops::{Index, IndexMut, Range};
 
 use crate::client::NONE;
 use crate::client::batch::{BatchQueue, ProducerBatch};
-use crate::controller::PartitionIndex;
-use crate::controller::kraft::PartitionSet;
+use crate::partition_set::{PartitionIndex, PartitionSet};
 use crate::produce::sequence_after;
 use crate::time::SimTime;
 

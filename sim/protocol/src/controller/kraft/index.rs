@@ -4,8 +4,8 @@
 //! partition's state must go through [`Index::update`].
 
 use super::partition::PartitionState;
-use super::partition_set::PartitionSet;
 use crate::controller::{BrokerIndex, PartitionIndex};
+use crate::partition_set::PartitionSet;
 
 /// Finds the partitions that an event affects without scanning all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -15,7 +15,6 @@ mod election;
 mod error;
 mod index;
 mod partition;
-mod partition_set;
 mod progress;
 mod reassignment;
 mod record;
@@ -40,7 +39,6 @@ pub use partition::{
 };
 use partition::{Election, PartitionChangeBuilder};
 pub(super) use partition::{contains_all, without};
-pub(crate) use partition_set::PartitionSet;
 pub(crate) use progress::{Duty, Occasion};
 pub(crate) use record::label;
 pub use record::{MetadataChange, MetadataRecord, TopicSetting};

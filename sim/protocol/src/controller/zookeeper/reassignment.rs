@@ -8,9 +8,9 @@
 
 use super::ZooKeeperController;
 use crate::TimeMs;
-use crate::controller::kraft::PartitionSet;
 use crate::controller::kraft::{ControllerError, contains_all, without};
 use crate::controller::{BrokerIndex, PartitionIndex};
+use crate::partition_set::PartitionSet;
 
 /// The time from removing replicas from the assignment until removing them from the ISR. It covers
 /// two writes to ZooKeeper.

@@ -1,10 +1,24 @@
-//! A bit set of partitions, for the indexes of controllers, brokers and producers.
+//! The index of a partition, and a bit set of them for controllers, brokers and producers.
 //!
 //! Each *word* has 64 partitions. For example, partition 70 is bit 6 of word 1.
 
 use smallvec::SmallVec;
 
-use crate::controller::PartitionIndex;
+/// The index of a partition in the whole cluster, from 0 in order of creation. Not reused after
+/// deletion.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
+pub struct PartitionIndex(pub u32);
+
+crate::inline_schema!([] PartitionIndex: { "type": "integer", "minimum": 0 });
+
+impl PartitionIndex {
+    /// Pairs each item of a list of all partitions with its index.
+    pub fn enumerate<I: IntoIterator>(all: I) -> impl Iterator<Item = (Self, I::Item)> {
+        (0..).map(Self).zip(all)
+    }
+}
+
+index_types!(PartitionIndex);
 
 /// A set of partitions that iterates in ascending order.
 ///
