@@ -36,14 +36,15 @@ fn violated(results: &ModelCheckResults) -> Vec<String> {
 #[ignore = "slow: .ci/run"]
 fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
     for (rule, property) in SMALL {
-        let found = results(&format!("cluster --search {rule} --property {property}"));
         assert!(
-            found
+            results(&format!("cluster --search {rule}"))
                 .matrix
                 .iter()
                 .all(|cell| cell.comparison == SnapshotComparison::AsExpected),
             "{rule}"
         );
+
+        let found = results(&format!("cluster --search {rule} --property {property}"));
         let trace = found
             .trace(found.selected_cells().next().unwrap())
             .expect(rule);

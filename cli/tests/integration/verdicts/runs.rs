@@ -131,7 +131,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         &[
             "! acknowledged records were lost",
             "2,228 of 5,419",
-            "cause: power-loss",
+            "The cause is power-loss.",
         ],
     ),
 ];
