@@ -150,8 +150,13 @@ class WorkStore {
     if (this.work.isEdited) EarlierEdits.add(this.work);
   }
 
+  /** @returns {Snapshot} */
+  #withoutPendingEdits() {
+    return { ...this.#now, work: { ...this.work, edits: [] } };
+  }
+
   #rememberForUndo() {
-    this.#past.push({ ...this.#now, work: { ...this.work, edits: [] } });
+    this.#past.push(this.#withoutPendingEdits());
     this.#future = [];
   }
 
@@ -162,7 +167,7 @@ class WorkStore {
   #travel(from, to) {
     const next = from.pop();
     if (!next) return;
-    to.push({ ...this.#now, work: { ...this.work, edits: [] } });
+    to.push(this.#withoutPendingEdits());
     // Moving through time is no undo step.
     const at = next.opening === this.opening ? this.work.at : next.work.at;
     this.#replace({ ...next, work: { ...next.work, at } });

@@ -126,7 +126,7 @@ pub(crate) struct FirstRead {
 /// A [`ShareGroup`] and the group coordinator's readings of it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ShareLagState {
-    /// Readings do not change the group, so many states share it.
+    /// States that differ only in their readings share one group.
     pub(crate) group: Shared<ShareGroup>,
     /// The group coordinator's first reading, until it makes the second.
     pub(crate) first_reading: Option<FirstRead>,
