@@ -1,6 +1,7 @@
 //! Finds and runs the scenarios in `scenarios/tests/cases`.
 
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use serde_json::Value;
 
@@ -8,12 +9,13 @@ use crate::common::{Got, Lab, files, root};
 
 pub(crate) const FOLDER: &str = "scenarios/tests/cases";
 
+static FILES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| files(&root().join(FOLDER)));
+
 /// Returns the path of `NAME.toml`, whatever its subject.
 pub(crate) fn case(name: &str) -> PathBuf {
-    files(&root().join(FOLDER))
-        .into_iter()
-        .find(|path| path.ends_with(format!("{name}.toml")))
-        .expect(name)
+    let file = format!("{name}.toml");
+    let found = FILES.iter().find(|path| path.ends_with(&file));
+    found.expect(name).clone()
 }
 
 /// Returns a folder with the files of all subjects.
@@ -51,10 +53,10 @@ pub(crate) fn run_in(lab: &Lab, command: &str) -> Got {
 fn lab_for(command: &str) -> Lab {
     let lab = Lab::new();
     let words: Vec<_> = command.split([' ', '=']).collect();
-    for path in files(&root().join(FOLDER)) {
+    for path in FILES.iter() {
         let name = path.file_name().unwrap().to_str().unwrap();
         if words.contains(&name) {
-            std::fs::copy(&path, lab.path(name)).unwrap();
+            std::fs::copy(path, lab.path(name)).unwrap();
         }
     }
     lab
