@@ -1,6 +1,7 @@
 //! Producers: their versions, retries, connections and duplicates.
 
-use crate::cases::{run, run_in};
+use super::one_seed::run;
+use crate::cases::run_in;
 use crate::common::{Lab, SMALL};
 
 #[test]

@@ -1,6 +1,8 @@
 //! Leader changes: their outages, their losses and the recovery.
 
-use crate::cases::{lab, run, run_in};
+use super::one_seed::{run, run_in};
+use super::{lab_with, lab_with_small_zones, text_of};
+use crate::cases::{self, lab};
 use crate::common::Lab;
 
 const LAST_REPLICA_LOSES_ITS_DISK: &str = r#"
@@ -81,8 +83,8 @@ fn copying_gigabytes_in_a_second_gets_a_warning() {
 
 #[test]
 fn a_run_that_ends_just_after_a_cut_follows_its_records() {
-    let lab = lab();
-    let text = lab.read("no-expectation.toml");
+    let lab = Lab::new();
+    let text = text_of("no-expectation");
     let cluster = text.split("kind =").next().unwrap();
     let rest = "at = '10s'\nfor = '30s'\n[[expect]]\nthat = 'x'\nholds = 'records_lost == 0'";
     for (peers, code) in [("2, 3, 'controller'", 1), ("2, 3", 3), ("'controller'", 3)] {
@@ -91,7 +93,7 @@ fn a_run_that_ends_just_after_a_cut_follows_its_records() {
             format!("{cluster}kind = 'partition'\nfrom = 1\nto = [{peers}]\n{rest}"),
         );
         let command = "replay s.toml --strict --no-files";
-        run_in(&lab, command).code(0);
+        run_in(&lab, &format!("{command} --duration 60s")).code(0);
         run_in(
             &lab,
             &format!("{command} --set producer.app.acks=1 --duration 10500ms"),
@@ -102,17 +104,18 @@ fn a_run_that_ends_just_after_a_cut_follows_its_records() {
 
 #[test]
 fn a_zone_without_power_closes_no_connection() {
-    let got = run("replay zone-power.toml").code(1);
+    let lab = lab_with_small_zones("zone-power");
+    let got = run_in(&lab, "replay zone-power.toml --no-files").code(1);
     got.out_has("longest wait 30.")
         .out_has("Not validated against real Kafka: power loss.");
 }
 
 #[test]
 fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
-    let lab = lab();
+    let lab = Lab::new();
     let text = r#"
         title = "A slow follower under a new leader"
-        duration = "90s"
+        duration = "50s"
         brokers = 3
         compare = "kafka-4.4"
         settings = { min.insync.replicas = 2, replica.lag.time.max.ms = "10s" }
@@ -141,7 +144,7 @@ fn a_new_leader_inherits_a_stall_and_a_fault_on_its_new_link() {
         run_in(&lab, "replay s.toml --strict --no-files").code(0);
     }
     lab.write("s.toml", text);
-    run_in(
+    cases::run_in(
         &lab,
         "sweep s.toml --no-files --seeds 1 --vary fault.slow.extra=100ms,8s --vary replica.lag.time.max.ms=10s,20s",
     )
@@ -241,7 +244,7 @@ fn a_quorum_that_is_not_the_users_is_reported() {
 
 #[test]
 fn a_topic_decides_about_its_unclean_elections() {
-    let lab = lab();
+    let lab = lab_with("unclean-topic");
     lab.write("brokers.properties", "unclean.leader.election.enable=true");
     for profile in ["kafka-2.8", "kafka-4.4"] {
         let replay = format!("replay unclean-topic.toml --no-files --profile {profile}");

@@ -1,6 +1,6 @@
 //! The guarantees `fenced-in-time`, `fenced-after-session` and `isr-not-throttled`.
 
-use crate::cases::run;
+use super::one_seed::run;
 use crate::common::{Got, Lab};
 
 const PROFILES: &str = "--profile kafka-2.8 --profile kafka-3.9 --profile kafka-4.4";
@@ -50,7 +50,7 @@ fn fencing_is_not_tested_without_a_silent_broker_or_an_active_controller() {
     require_fencing(&[short_pause], "").code(3);
 
     let outage = "name = 'c', kind = 'controller-failover', at = '11s', for = '5000s'";
-    require_fencing(&[CRASH, outage], "").code(3);
+    require_fencing(&[CRASH, outage], "--seed 1").code(3);
 }
 
 #[test]

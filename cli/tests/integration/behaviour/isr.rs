@@ -1,12 +1,20 @@
 //! Followers that leave the ISR, and commits that wait for them.
 
-use crate::cases::{lab, metric, run, run_in};
+use super::one_seed::{metric, run, run_in};
+use super::{lab_with, lab_with_small_zones, text_of};
 use crate::common::{Lab, unwrapped};
+
+/// Returns a scenario in which commits stall from 21 s to 51 s.
+fn stalled_commits() -> String {
+    text_of("cut-follower")
+        .replace(r#"wait = "10s""#, "wait = '15s'")
+        .replace("20/s", "5/s")
+}
 
 #[test]
 fn a_stalled_or_slow_follower_does_not_pass_a_limit_on_the_outage() {
-    let lab = lab();
-    let text = lab.read("no-expectation.toml");
+    let lab = Lab::new();
+    let text = text_of("no-expectation");
     let cluster = text.split("kind =").next().unwrap();
     let rest = "at = '10s'\nfor = '20s'\n\
                 [[expect]]\nthat = 'x'\nholds = 'unavailable_ms_max <= 10s'";
@@ -15,7 +23,7 @@ fn a_stalled_or_slow_follower_does_not_pass_a_limit_on_the_outage() {
         "'link-delay'\nclient.broker = 2\nextra = '15s'",
     ] {
         lab.write("s.toml", format!("{cluster}kind = {fault}\n{rest}"));
-        run_in(&lab, "replay s.toml --strict --no-files")
+        run_in(&lab, "replay s.toml --strict --no-files --duration 60s")
             .code(1)
             .out_has("got unavailable_ms_max");
     }
@@ -29,7 +37,7 @@ fn a_removal_at_the_last_instant_is_no_staying_out() {
 
 #[test]
 fn a_removed_leader_was_not_behind() {
-    let lab = lab();
+    let lab = lab_with_small_zones("zone-cut");
     run_in(&lab, "replay zone-cut.toml --out o");
     let rows = lab.rows("o/isr_changes.csv").into_iter();
     let times = rows
@@ -41,10 +49,10 @@ fn a_removed_leader_was_not_behind() {
 #[test]
 fn an_outage_lasts_as_long_as_the_rule_waits_for_a_follower() {
     // After 20 s, only the retry at `request.timeout.ms` makes the leader recompute its high watermark.
-    let lab = lab();
+    let lab = lab_with("cut-follower");
     for (wait, seconds, code) in [("10s", 14.0, 0), ("20s", 30.0, 1), ("1h", 40.0, 1)] {
         let line = format!(
-            "isrlab replay cut-follower.toml --strict --set rule.wait={wait} --no-files --format json"
+            "isrlab replay cut-follower.toml --strict --seed 1 --set rule.wait={wait} --no-files --format json"
         );
         let results = lab.run_line(&line).code(code).json();
         let outage_ms = &results["cells"][0]["metrics"]["unavailable_ms_max"]["max"];
@@ -61,8 +69,8 @@ fn writable_is_false_until_the_leader_commits_again() {
 
 #[test]
 fn only_a_stall_under_the_premise_counts_and_no_other_outage_hides_it() {
-    let lab = lab();
-    // Commits stall from 21 s to 51 s. The later outage is longer.
+    let lab = Lab::new();
+    // The later outage is longer than the stall.
     let later = "fault = [{ name = 'later', kind = 'partition', from = 1, to = [2, 3], at = '80s', for = '40s' }, ";
     for (premise, code) in [
         (r#"fault("cut")"#, 1),
@@ -72,28 +80,22 @@ fn only_a_stall_under_the_premise_counts_and_no_other_outage_hides_it() {
         // This invariant cannot fail.
         ("writable", 3),
     ] {
-        let text = lab
-            .read("cut-follower.toml")
-            .replace("70s", "160s")
+        let text = stalled_commits()
+            .replace("70s", "130s")
             .replace("fault = [", later)
             .replace(
                 "condition =",
                 &format!("premise = '{premise}', condition ="),
             );
         lab.write("s.toml", text);
-        run_in(
-            &lab,
-            "replay s.toml --strict --no-files --set rule.wait=15s",
-        )
-        .code(code);
+        run_in(&lab, "replay s.toml --strict --no-files").code(code);
     }
 }
 
 #[test]
 fn a_stall_counts_with_a_following_outage_at_the_end_and_in_a_premise() {
-    let lab = lab();
-    // Commits stall from 21 s to 51 s.
-    let text = lab.read("cut-follower.toml").replace("16s", "25s");
+    let lab = Lab::new();
+    let text = stalled_commits().replace("16s", "25s");
     let crash = "fault = [{ name = 'crash', kind = 'crash', broker = 1, at = '44s', restart.after = '10s' }, ";
     for text in [
         text.replace("fault = [", crash),
@@ -104,12 +106,9 @@ fn a_stall_counts_with_a_following_outage_at_the_end_and_in_a_premise() {
         ),
     ] {
         lab.write("s.toml", text);
-        run_in(
-            &lab,
-            "replay s.toml --strict --no-files --set rule.wait=15s",
-        )
-        .code(1)
-        .out_has("writable = false");
+        run_in(&lab, "replay s.toml --strict --no-files")
+            .code(1)
+            .out_has("writable = false");
     }
 }
 
@@ -117,7 +116,7 @@ fn a_stall_counts_with_a_following_outage_at_the_end_and_in_a_premise() {
 fn the_output_says_what_was_not_tested_of_a_rule() {
     run("replay cut-follower.toml --profile kafka-4.4 --profile kafka-4.4+own --seeds 2")
         .out_has("Not tested under kafka-4.4+own: high-watermark-advances, leaves-in-time");
-    let lab = lab();
+    let lab = Lab::new();
     lab.write("r.toml", "high.watermark.waits = 'base || isr_size > 2'");
     lab.run_line("isrlab check isr --rule r.toml --followers 1 --lag 2")
         .out_has("r counts replicas")
@@ -126,7 +125,7 @@ fn the_output_says_what_was_not_tested_of_a_rule() {
 
 #[test]
 fn a_parameter_without_its_unit_is_an_error_of_the_override() {
-    lab()
+    lab_with("cut-follower")
         .run_line("isrlab replay cut-follower.toml --set rule.wait=5000")
         .code(2)
         .err_has("error: --set");

@@ -1,6 +1,8 @@
 //! Lags come from the logs, whoever fetches and however often the run is sampled.
 
-use crate::cases::{lab, metrics, run, run_in};
+use super::lab_with;
+use super::one_seed::{metrics, run, run_in};
+use crate::cases;
 use crate::common::Lab;
 
 fn metric(arguments: &str, name: &str) -> f64 {
@@ -12,24 +14,25 @@ fn the_lag_of_a_dead_follower_grows() {
     // It misses 20 records per second for 110 s.
     let lag = metric("dead-replica-lag.toml", "lag_messages_max");
     assert!((2_200.0..=2_201.0).contains(&lag), "{lag}");
-    run_in(&lab(), "replay dead-replica-lag.toml --strict --no-files")
+    run("replay dead-replica-lag.toml --strict")
         .code(1)
         .out_has("lag = 501");
 }
 
 #[test]
 fn the_lag_of_a_consumer_grows_while_it_is_cut_off() {
-    for (cut_at, missed) in [("10s", 2_200.0), ("0s", 2_400.0)] {
-        let case = format!("cut-consumer.toml --set fault.f1.at={cut_at}");
+    // It misses 20 records per second from the cut to the end of the load.
+    for (cut_at, missed) in [("10s", 200.0), ("0s", 400.0)] {
+        let case = format!("cut-consumer.toml --duration 20s --set fault.f1.at={cut_at}");
         let lag = metric(&case, "consumer_lag_max");
         assert!((missed..=missed + 1.0).contains(&lag), "{lag}");
-        run_in(&lab(), &format!("replay {case} --strict --no-files")).code(1);
+        run(&format!("replay {case} --strict")).code(1);
     }
 }
 
 #[test]
 fn followers_do_not_lag_behind_a_leader_that_lost_its_log() {
-    let lab = lab();
+    let lab = Lab::new();
     lab.run_line(
         "isrlab replay broker-killed --profile kafka-4.4 --set fault.killed.kind=disk-loss --set sample.every=1s --out o",
     );
@@ -53,7 +56,7 @@ fn a_share_group_reports_its_lag_while_the_producer_is_cut_off() {
 #[test]
 fn a_request_for_end_offsets_needs_only_the_link_of_its_mirror() {
     let highest = |cut| {
-        let lab = lab();
+        let lab = lab_with("readers");
         lab.run_line(&format!(
             "isrlab replay readers.toml --set fault.cut.from={cut} --set fault.cut.for=25s --out o"
         ));
@@ -110,14 +113,17 @@ fn a_short_peak_of_a_backlog_counts() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn the_backlog_is_that_of_all_twelve_partitions() {
-    let (lab, command) = (lab(), "replay twelve-partitions.toml --strict --verbose");
-    run_in(&lab, &format!("{command} --out run")).code(1);
+    let (lab, command) = (
+        cases::lab(),
+        "replay twelve-partitions.toml --strict --verbose",
+    );
+    cases::run_in(&lab, &format!("{command} --out run")).code(1);
     // Four members process at most 80 of 14,400 records per second, for 120 s.
     let summary = lab.rows("run/summary.csv").remove(0);
     let backlog: f64 = summary["share_backlog_last"].parse().unwrap();
     assert!(backlog >= 4_800.0, "{backlog}");
     assert!(
-        !run(&format!("{command} --set topic.src.partitions=1"))
+        !cases::run(&format!("{command} --set topic.src.partitions=1"))
             .out
             .contains("no progress")
     );
@@ -135,7 +141,7 @@ fn the_backlog_is_that_of_all_twelve_partitions() {
 
 #[test]
 fn a_total_lag_has_no_value_if_it_omits_a_backlog() {
-    let lab = lab();
+    let lab = Lab::new();
     let text =
         "title = 't'\nduration = '20s'\nbrokers = 2\ncompare = 'kafka-4.4'\nopen.ended = true
         topic = [{ name = 't', replicas = [[1], [2]] }]
@@ -153,7 +159,7 @@ fn a_total_lag_has_no_value_if_it_omits_a_backlog() {
 #[test]
 fn the_backlog_of_a_consumer_includes_partitions_that_are_quiet_between_two_samples() {
     // Each partition gets a record every 3 s, and the backlog is sampled about every 0.5 s.
-    let lab = lab();
+    let lab = Lab::new();
     lab.write(
         "quiet.toml",
         r#"
@@ -167,7 +173,7 @@ fn the_backlog_of_a_consumer_includes_partitions_that_are_quiet_between_two_samp
         "#,
     );
 
-    let replay = "isrlab replay quiet.toml --strict --no-files";
+    let replay = "isrlab replay quiet.toml --seed 1 --strict --no-files";
     lab.run_line(replay).code(0);
     lab.run_line(&format!("{replay} --set consumer.reader.rate=150/s"))
         .code(3)

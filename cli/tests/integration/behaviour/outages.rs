@@ -2,17 +2,24 @@
 
 use serde_json::Value;
 
-use crate::cases::case;
+use super::text_of;
 use crate::common::{Got, Lab, total, unwrapped};
 
 /// A harmless fault that the first burst meets. With the missed fault allowed, only the missed period leaves a limit untested.
 const MET_FAULT: &str = "{ name = 'met', kind = 'pause', broker = 1, at = '1s', for = '100ms' }";
 
-fn text(name: &str) -> String {
-    std::fs::read_to_string(case(name)).unwrap()
+/// Replays one seed, unless the options choose the seeds.
+fn replay(scenario: &str, options: &str) -> Got {
+    let seed = if options.contains("--seed") {
+        ""
+    } else {
+        "--seed 1"
+    };
+    replay_all_seeds(scenario, &format!("{options} {seed}"))
 }
 
-fn replay(scenario: &str, options: &str) -> Got {
+/// Tries the default of 20 seeds, to find a false alarm that only some of them raise.
+fn replay_all_seeds(scenario: &str, options: &str) -> Got {
     let lab = Lab::new();
     lab.write("s.toml", scenario);
     lab.run_line(&format!(
@@ -37,21 +44,22 @@ fn seconds(results: &Value, metric: &str) -> f64 {
 /// An outage begins with the first send after its fault, which is up to 50 ms later.
 #[test]
 fn an_outage_counts_whatever_causes_it() {
-    for (name, length_s) in [
-        ("second-producer", 59.95..70.0),
-        ("short-delivery", 59.95..70.0),
-        ("producer-stall", 59.95..70.0),
-        ("acks-one", 30.0..46.0),
-        ("many-stalls", 48.0..120.0),
-        ("outage-then-stall", 16.0..60.0),
-        ("stall-then-outage", 16.0..60.0),
-        ("copying-follower", 17.0..20.0),
-        ("cut-alone", 24.95..30.0),
-        ("cut-bystander", 24.95..30.0),
-        ("cut-link-stall", 24.95..30.0),
-        ("repeated-stalls", 59.0..70.0),
+    for (name, duration, length_s) in [
+        ("second-producer", "85s", 59.95..70.0),
+        ("short-delivery", "85s", 59.95..70.0),
+        ("producer-stall", "85s", 59.95..70.0),
+        ("acks-one", "80s", 30.0..46.0),
+        ("many-stalls", "120s", 48.0..120.0),
+        ("outage-then-stall", "75s", 16.0..60.0),
+        ("stall-then-outage", "75s", 16.0..60.0),
+        ("copying-follower", "60s", 17.0..20.0),
+        ("cut-alone", "55s", 24.95..30.0),
+        ("cut-bystander", "55s", 24.95..30.0),
+        ("cut-link-stall", "55s", 24.95..30.0),
+        ("repeated-stalls", "95s", 59.0..70.0),
     ] {
-        let outage_s = seconds(&results(&text(name), "", 1), "unavailable_ms_max");
+        let results = results(&text_of(name), &format!("--duration {duration}"), 1);
+        let outage_s = seconds(&results, "unavailable_ms_max");
         assert!(length_s.contains(&outage_s), "{name}: {outage_s}");
     }
 }
@@ -60,7 +68,7 @@ fn an_outage_counts_whatever_causes_it() {
 fn records_wait_for_their_commit_with_any_acks() {
     for acks in ["0", "1"] {
         let results = results(
-            &text("controller-down"),
+            &text_of("controller-down"),
             &format!("--set producer.p.acks={acks}"),
             0,
         );
@@ -76,13 +84,13 @@ fn records_wait_for_their_commit_with_any_acks() {
 
 #[test]
 fn an_outage_does_not_last_until_a_sticky_producer_returns() {
-    let results = results(&text("sticky"), "--seeds 10", 0);
+    let results = results(&text_of("sticky"), "--seeds 10", 0);
     assert!((3.0..14.0).contains(&seconds(&results, "unavailable_ms_max")));
 }
 
 #[test]
 fn the_threshold_decides_which_records_are_late() {
-    let results = results(&text("cut-alone"), "--set outage.threshold=40s", 3);
+    let results = results(&text_of("cut-alone"), "--set outage.threshold=40s", 3);
     assert_eq!(seconds(&results, "unavailable_ms_max"), 0.0);
     assert!(seconds(&results, "produce_wait_ms_max") >= 24.95);
 }
@@ -91,7 +99,9 @@ fn the_threshold_decides_which_records_are_late() {
 fn writable_is_false_exactly_during_an_outage() {
     // A send meets the start of the cut. Otherwise a limit just above the outage is not tested.
     let pinned = "arrivals = { rate = '20/s', first = '0s' }";
-    let scenario = text("short-delivery").replace("rate = \"20/s\"", pinned);
+    let scenario = text_of("short-delivery")
+        .replace("rate = \"20/s\"", pinned)
+        .replace("120s", "80s");
     let outage_ms = seconds(&results(&scenario, "", 1), "unavailable_ms_max") * 1e3;
     for (limit_ms, code) in [(outage_ms.ceil() - 1.0, 1), (outage_ms.ceil(), 0)] {
         let results = results(&scenario.replace("12s", &format!("{limit_ms}ms")), "", code);
@@ -104,7 +114,7 @@ fn writable_is_false_exactly_during_an_outage() {
 
 #[test]
 fn an_invariant_is_not_tested_if_its_premise_is_shorter_than_its_limit() {
-    let scenario = text("short-premise");
+    let scenario = text_of("short-premise");
     replay(&scenario, "").code(3).out_has("never applied");
     for (premise, code) in [
         ("time > 40s && time < 44s", 3),
@@ -120,7 +130,7 @@ fn an_invariant_is_not_tested_if_its_premise_is_shorter_than_its_limit() {
 
 #[test]
 fn a_reason_names_the_timeout_that_ended_the_wait() {
-    let out = unwrapped(&replay(&text("short-timeout-reason"), "--verbose").out);
+    let out = unwrapped(&replay(&text_of("short-timeout-reason"), "--verbose").out);
     assert!(
         out.contains("request.timeout.ms") && !out.contains("socket.connection"),
         "{out}"
@@ -131,7 +141,7 @@ fn a_reason_names_the_timeout_that_ended_the_wait() {
 fn a_wait_for_metadata_is_not_taken_for_a_full_buffer() {
     // A busy producer learns that broker 1 is the last one, so it soon rebootstraps.
     let lab = Lab::new();
-    lab.write("s.toml", text("real-outage-blocks-send"));
+    lab.write("s.toml", text_of("real-outage-blocks-send"));
     lab.run_line("isrlab replay s.toml --set producer.app.rate=100/s --out o");
     let out = lab.read("o/incidents.csv");
     assert!(
@@ -145,7 +155,7 @@ fn limits_are_not_tested_without_valid_records() {
     let rejected = "--set producer.p.max.request.size=3MB --set producer.p.acks=0";
     // With acks=0, a record that the broker rejects is also lost.
     for (options, code) in [("", 3), (rejected, 1)] {
-        let results = results(&text("nothing-written"), options, code);
+        let results = results(&text_of("nothing-written"), options, code);
         for name in [
             "i1",
             "no outage exceeds 12 s",
@@ -163,7 +173,7 @@ fn limits_are_not_tested_without_valid_records() {
 #[test]
 fn limits_below_a_period_that_the_load_missed_are_not_tested() {
     for (limit, code, status) in [("10s", 3, "not-tested"), ("90s", 0, "held")] {
-        let scenario = text("missed-by-load")
+        let scenario = text_of("missed-by-load")
             .replace("fault = [", &format!("fault = [{MET_FAULT}, "))
             .replace("<= 10s", &format!("<= {limit}"))
             + &format!(
@@ -179,7 +189,7 @@ fn limits_below_a_period_that_the_load_missed_are_not_tested() {
 
 #[test]
 fn a_load_that_ends_during_a_series_of_failures_does_not_pass() {
-    replay(&text("short-delivery"), "--duration 12s").code(3);
+    replay(&text_of("short-delivery"), "--duration 12s").code(3);
     // Each record fails immediately, while the producer's other partition on that broker works.
     let scenario = "title = 't'\nduration = '30s'\nbrokers = 3\nsettings = { min.insync.replicas = 2 }\n\
         topic = [{ name = 't', replicas = [[1, 2], [1, 3]] }]\n\
@@ -192,7 +202,7 @@ fn a_load_that_ends_during_a_series_of_failures_does_not_pass() {
 
 #[test]
 fn an_outage_has_ended_if_the_producer_reaches_the_new_leader() {
-    let scenario = text("sticky").replace(", restart.after = \"20s\"", "");
+    let scenario = text_of("sticky").replace(", restart.after = \"20s\"", "");
     replay(&scenario, "--seeds 10 --duration 100s").code(0);
 }
 
@@ -222,7 +232,7 @@ fn records_that_never_arrive_wait_until_the_next_is_done() {
 
 #[test]
 fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
-    let scenario = text("missed-at-end")
+    let scenario = text_of("missed-at-end")
         + "invariant = [{ name = 'i', condition = 'writable', within = '1m' }]";
     let results = results(&scenario, "", 3);
     for name in ["i", "limit"] {
@@ -232,7 +242,7 @@ fn a_missed_period_counts_at_the_end_and_for_the_longest_latency() {
             "{name}"
         );
     }
-    replay(&text("missed-latency"), "")
+    replay(&text_of("missed-latency"), "")
         .code(3)
         .out_has("the load missed a period that could have broken the limit");
 }
@@ -244,7 +254,7 @@ fn no_limit_on_waits_holds_if_no_record_meets_the_fault() {
         "produce_latency_mean_ms",
         "produce_wait_ms_max",
     ] {
-        let scenario = text("missed-latency").replace("produce_latency_max_ms", metric);
+        let scenario = text_of("missed-latency").replace("produce_latency_max_ms", metric);
         replay(&scenario, "").code(3);
     }
 }
@@ -274,19 +284,19 @@ fn bursts_that_miss_a_silent_follower_or_a_cut_test_only_a_longer_limit() {
 
 #[test]
 fn a_small_isr_that_commits_is_not_missed() {
-    replay(&text("commits-under-min-isr"), "").code(0);
+    replay_all_seeds(&text_of("commits-under-min-isr"), "").code(0);
 }
 
 #[test]
 fn an_unknown_value_does_not_restart_a_time_limit() {
     // The new leaders know the follower's offset only when it returns at 103 s.
-    replay(&text("unknown-lag"), "").code(1);
-    replay(&text("unknown-lag"), "--duration 95s").code(3);
+    replay(&text_of("unknown-lag"), "").code(1);
+    replay(&text_of("unknown-lag"), "--duration 95s").code(3);
 }
 
 #[test]
 fn a_limit_below_a_wait_that_was_not_late_is_not_tested() {
-    let scenario = text("below-threshold");
+    let scenario = text_of("below-threshold");
     for threshold in ["1s", "18446744073709ms"] {
         let got = replay(&scenario, &format!("--set outage.threshold={threshold}")).code(3);
         assert_eq!(
@@ -304,7 +314,7 @@ fn a_limit_below_a_wait_that_was_not_late_is_not_tested() {
 
 #[test]
 fn a_mirror_does_not_test_a_limit_on_the_waits_of_applications() {
-    replay(&text("only-a-mirror-writes"), "").code(3);
+    replay(&text_of("only-a-mirror-writes"), "").code(3);
 }
 
 #[test]
@@ -342,18 +352,18 @@ fn failures_without_a_fault_cut_a_run_short_only_if_they_last() {
             arrivals = {{ rate = '100/s', until = '{until}' }}"
         )
     };
-    replay(&scenario("1s"), "").code(0);
+    replay_all_seeds(&scenario("1s"), "").code(0);
     replay(&scenario("29.5s"), "").code(3).out_has("cut short");
 }
 
 #[test]
 fn a_steady_load_misses_no_backoff_of_a_rolling_restart() {
-    replay(&text("steady-rolling-restart"), "").code(0);
+    replay_all_seeds(&text_of("steady-rolling-restart"), "").code(0);
 }
 
 #[test]
 fn a_reset_hides_no_lasting_growth() {
-    replay(&text("growth-after-reset"), "").code(1);
+    replay(&text_of("growth-after-reset"), "").code(1);
 }
 
 /// Some records expire after `delivery.timeout.ms`, 120 s. Later ones succeed before that.

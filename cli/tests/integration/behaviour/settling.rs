@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::cases::{lab, metric, run, run_in};
+use super::one_seed::{metric, run, run_in};
+use super::text_of;
+use crate::cases;
 use crate::common::Lab;
 
 const CUT_SHORT: &str = "the run was cut short";
@@ -69,7 +71,7 @@ fn an_open_end_excuses_no_expectation() {
 
 #[test]
 fn a_healthy_cluster_acknowledges_its_last_record() {
-    run("replay healthy.toml --strict").code(0);
+    cases::run("replay healthy.toml --strict").code(0);
 }
 
 const OUTAGE_SEARCH: &str = "fuzz allowed-outage.toml --strict --allow stuck-reassignment \
@@ -78,7 +80,7 @@ const OUTAGE_SEARCH: &str = "fuzz allowed-outage.toml --strict --allow stuck-rea
 #[test]
 fn a_search_only_counts_a_run_that_is_cut_short() {
     // With this seed, a shutdown ends after the load.
-    run(&format!("{OUTAGE_SEARCH} --seed 16 --seeds 1 --verbose"))
+    cases::run(&format!("{OUTAGE_SEARCH} --seed 16 --seeds 1 --verbose"))
         .code(0)
         .out_has("runs that were cut short");
 }
@@ -86,7 +88,7 @@ fn a_search_only_counts_a_run_that_is_cut_short() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn a_search_does_not_fail_for_a_run_that_ends_in_an_allowed_outage() {
-    run(&format!("{OUTAGE_SEARCH} --seeds 600")).code(0);
+    cases::run(&format!("{OUTAGE_SEARCH} --seeds 600")).code(0);
 }
 
 #[test]
@@ -101,7 +103,7 @@ fn an_allowed_violation_excuses_only_what_follows_from_it() {
     run("replay unrelated-allowed-invariant.toml --strict")
         .code(3)
         .out_has(CUT_SHORT);
-    run("replay cleared-elr --strict").code(0);
+    cases::run("replay cleared-elr --strict").code(0);
 }
 
 #[test]
@@ -160,18 +162,18 @@ fn a_limit_that_a_longer_run_breaks_does_not_pass() {
         ),
     ] {
         let replay = format!("replay {file}.toml --strict --seed 2");
-        run(&replay).code(3).out_has(reason);
-        run(&format!("{replay} --set open.ended=true")).out_lacks(CUT_SHORT);
-        run(&format!("{replay} --duration {longer}")).code(1);
+        cases::run(&replay).code(3).out_has(reason);
+        cases::run(&format!("{replay} --set open.ended=true")).out_lacks(CUT_SHORT);
+        cases::run(&format!("{replay} --duration {longer}")).code(1);
     }
 }
 
 #[test]
 fn a_gauge_that_stops_rising_below_its_limit_passes() {
-    run("replay pause-at-end.toml --strict --set fault.f.for=1900ms --duration 61s").code(0);
-    run("replay dead-idle-replica.toml --strict --allow topic.u --allow fault.f0").code(0);
+    cases::run("replay pause-at-end.toml --strict --set fault.f.for=1900ms --duration 61s").code(0);
+    cases::run("replay dead-idle-replica.toml --strict --allow topic.u --allow fault.f0").code(0);
     for file in ["consumer-catches-up", "ends-in-burst"] {
-        run(&format!("replay {file}.toml --strict")).code(0);
+        cases::run(&format!("replay {file}.toml --strict")).code(0);
     }
 }
 
@@ -186,9 +188,16 @@ fn records_that_trickle_through_late_keep_an_outage_open() {
 #[test]
 fn the_move_of_one_partition_is_an_operation() {
     // 600 MB at 5 MB/s take 120 s, and a throttle is exact to its window of 11 s.
-    let time = metric("replay single-move.toml", "operation_ms");
+    let lab = Lab::new();
+    lab.write("s.toml", text_of("single-move").replace("50/s", "2/s"));
+    let results = lab
+        .run_line("isrlab replay s.toml --seed 1 --no-files --format json")
+        .json();
+    let time = results["cells"][0]["metrics"]["operation_ms"]["max"]
+        .as_f64()
+        .unwrap();
     assert!(time > 109e3, "{time}");
-    run("replay single-move.toml").code(1);
+    run_in(&lab, "replay s.toml --no-files").code(1);
 }
 
 #[test]
@@ -232,8 +241,8 @@ fn a_consumer_that_is_behind_when_the_load_ends_is_a_warning() {
 
 #[test]
 fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
-    let lab = lab();
-    let cluster = lab.read("no-expectation.toml");
+    let lab = Lab::new();
+    let cluster = text_of("no-expectation").replace("50/s", "15/s");
     let blocked = "--set min.insync.replicas=3 --duration 30s";
     let open_ended = format!("{blocked} --set open.ended=true");
     let impatient = format!("{blocked} --set producer.app.delivery.timeout.ms=31s");
@@ -267,21 +276,17 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
     let tables = BTreeSet::from(cases.map(|(condition, ..)| table(condition)));
     let tables: String = tables.into_iter().collect();
     lab.write("s.toml", format!("{cluster}{tables}"));
-    run_in(&lab, "replay s.toml --seed 1 --no-files").code(0);
+    run_in(&lab, "replay s.toml --no-files").code(0);
 
     for (condition, options, code) in cases {
         lab.write("s.toml", format!("{cluster}{}", table(condition)));
-        run_in(
-            &lab,
-            &format!("replay s.toml --seed 1 --no-files {options}"),
-        )
-        .code(code);
+        run_in(&lab, &format!("replay s.toml --no-files {options}")).code(code);
     }
 }
 
 #[test]
 fn a_cell_that_is_cut_short_does_not_pass() {
-    run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
+    cases::run("sweep gate.toml --seeds 1 --vary duration=15s,120s")
         .code(3)
         .out_has("? cut short 120 s")
         .out_has("✓ passed");
@@ -289,10 +294,10 @@ fn a_cell_that_is_cut_short_does_not_pass() {
 
 #[test]
 fn a_change_while_the_run_settles_breaks_a_limit_on_its_count() {
-    let lab = lab();
+    let lab = Lab::new();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 3'\n";
-    lab.write("s.toml", lab.read("no-expectation.toml") + rest);
+    lab.write("s.toml", text_of("no-expectation") + rest);
     run_in(&lab, "replay s.toml --strict --no-files")
         .code(1)
         .out_has("isr_shrinks = 6 (3 when the load ended)");
@@ -303,11 +308,11 @@ fn a_change_while_the_run_settles_breaks_a_limit_on_its_count() {
 
 #[test]
 fn events_do_not_pass_before_a_removal() {
-    let lab = lab();
+    let lab = Lab::new();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
                 [[expect]]\nthat = 'x'\nof = 'payments-0'\n\
                 events = [{ change = 'isr-shrink', broker = 2, at = [] }]\n";
-    lab.write("s.toml", lab.read("no-expectation.toml") + rest);
+    lab.write("s.toml", text_of("no-expectation") + rest);
     run_in(&lab, "replay s.toml --strict --no-files")
         .code(3)
         .out_has("cut short");

@@ -7,26 +7,32 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::{RunOptions, Simulation};
 
-use crate::cases::lab;
+use super::lab_with;
 use crate::common::Lab;
 
-/// Returns the lowest and the highest value of a metric in a replay that exits with `code`.
+/// Returns the lowest and the highest value of a metric in a replay of a case that exits with `code`.
 #[track_caller]
-fn range(arguments: &str, code: i32, name: &str) -> [f64; 2] {
-    let replay = format!("isrlab replay {arguments} --no-files --format json");
-    let results = lab().run_line(&replay).code(code).json();
+fn range(case: &str, options: &str, code: i32, name: &str) -> [f64; 2] {
+    let replay = format!("isrlab replay {case}.toml {options} --no-files --format json");
+    let results = lab_with(case).run_line(&replay).code(code).json();
     let metric = &results["cells"][0]["metrics"][name];
     ["min", "max"].map(|statistic| metric[statistic].as_f64().unwrap())
 }
 
 #[test]
 fn seeds_move_the_isr_check() {
-    let case = "follower-cut.toml --strict --duration 75s";
-    let [min, max] = range(&format!("{case} --seeds 20"), 1, "produce_wait_ms_max");
+    let (case, options) = ("follower-cut", "--strict --duration 75s");
+    let [min, max] = range(
+        case,
+        &format!("{options} --seeds 20"),
+        1,
+        "produce_wait_ms_max",
+    );
     assert!((29_900.0..33_000.0).contains(&min), "{min}");
     assert!((42_000.0..45_100.0).contains(&max), "{max}");
     let pinned = range(
-        &format!("{case} --seeds 4 --set timer.phases=fixed"),
+        case,
+        &format!("{options} --seeds 4 --set timer.phases=fixed"),
         0,
         "produce_wait_ms_max",
     );
@@ -35,11 +41,12 @@ fn seeds_move_the_isr_check() {
 
 #[test]
 fn a_metadata_refresh_ends_a_loss_early_in_some_seeds() {
-    let case = "timer-phases.toml --seeds 6";
-    let [min, max] = range(case, 0, "records_lost");
+    let case = "timer-phases";
+    let [min, max] = range(case, "--seeds 6", 0, "records_lost");
     assert!(min < 100.0 && max > 240.0, "{min} to {max}");
     let [min, _] = range(
-        &format!("{case} --set timer.phases=fixed"),
+        case,
+        "--seeds 6 --set timer.phases=fixed",
         0,
         "records_lost",
     );

@@ -1,13 +1,15 @@
 //! Limits on the timestamps of records.
 
-use crate::cases::{lab, run_in};
+use super::one_seed::run_in;
+use super::text_of;
+use crate::common::Lab;
 
 #[test]
 fn a_limit_on_timestamps_does_not_pass_before_an_election() {
-    let lab = lab();
+    let lab = Lab::new();
     lab.write(
         "s.toml",
-        lab.read("cut-follower.toml")
+        text_of("cut-follower")
             .replace(r#""partition", from = 1, to = [3]"#, "'pause', broker = 1")
             + "[[expect]]\nthat = 'sorted'\nholds = 'timestamp_records_back == 0'",
     );
@@ -20,7 +22,7 @@ fn a_limit_on_timestamps_does_not_pass_before_an_election() {
 
 #[test]
 fn the_table_has_the_time_of_each_wrapper() {
-    let lab = lab();
+    let lab = Lab::new();
     lab.run_line("isrlab replay kafka-3026 --out out").code(0);
     let rows = lab.rows("out/timestamps.csv");
     assert_eq!(rows.len(), 3 * 135);
@@ -41,7 +43,7 @@ fn the_table_has_the_time_of_each_wrapper() {
 
 #[test]
 fn the_answer_follows_the_limit() {
-    let got = lab().run_line(
+    let got = Lab::new().run_line(
         "isrlab replay kafka-3026 --no-files --set topic.create-time.max.message.time.difference.ms=14s",
     );
     got.out_has("CreateTime with a limit of 14 s rejected 60 of 135 records");

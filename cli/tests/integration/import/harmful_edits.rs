@@ -16,7 +16,8 @@ fn replay(head: &str, files: &[&str], options: &str) -> Got {
         topic = [{ name = 'a', replication.factor = 3 }]\nproducer = [{ name = 'p', rate = '5/s' }]";
     lab.write("s.toml", format!("{head}\n{rest}"));
 
-    let mut command = format!("isrlab replay s.toml --strict --no-files {options}");
+    // No seed changes how a file is read.
+    let mut command = format!("isrlab replay s.toml --seed 1 --strict --no-files {options}");
     for (index, text) in files.iter().enumerate() {
         let is_one_line = !text.contains('\n');
         let separator = if is_one_line { "\n" } else { " " };

@@ -13,10 +13,17 @@ fn replay(lab: &Lab, arguments: &str) -> Got {
     lab.run_line(&format!("isrlab replay {arguments} --strict --no-files"))
 }
 
-/// Returns the overrides that the settings files of a short replay of `cluster.toml` have become.
+/// For tests of settings, which every seed reads in the same way.
+#[track_caller]
+fn replay_one_seed(lab: &Lab, arguments: &str) -> Got {
+    replay(lab, &format!("{arguments} --seed 1"))
+}
+
+/// Returns the overrides that the settings files of a short run of `cluster.toml` have become.
 #[track_caller]
 fn overrides(lab: &Lab, options: &str) -> Vec<String> {
-    let command = "isrlab replay cluster.toml --duration 1s --strict --out out --force";
+    // A sweep stores the same overrides as a replay, and draws no figures of the run.
+    let command = "isrlab sweep cluster.toml --seeds 1 --duration 1s --strict --out out --force";
     lab.run_line(&format!("{command} {options}")).code(0);
     let plan = lab.json("out/plan.json");
     let layers = plan["layers"].as_array().unwrap().iter();
@@ -167,7 +174,7 @@ fn a_random_broker_moves_no_other_draw() {
             format!(r#"kind = "{kind}", broker = "random", at = "1s", spread = "2s", for = "1s""#);
         write_scenario(&lab, &format!("fault = [{{ name = \"f\", {fault} }}]"));
 
-        let command = "isrlab replay s.toml --duration 5s --strict --force";
+        let command = "isrlab replay s.toml --duration 5s --seed 1 --strict --force";
         let got = lab.run_line(&format!("{command} --out random")).code(0);
         let (_, rest) = got.out.split_once("picked broker ").unwrap();
         lab.run_line(&format!(
@@ -267,11 +274,11 @@ fn a_new_rate_keeps_the_kind_of_arrivals() {
 fn a_setting_that_the_version_ignores_is_unused() {
     let lab = lab();
     let files = "two-brokers.toml --properties managed.properties";
-    replay(&lab, files)
+    replay_one_seed(&lab, files)
         .code(3)
         .out_has("the setting unclean.leader.election.enable is not used")
         .out_has("--profile kafka-3.6-zk");
-    replay(&lab, &format!("{files} --profile kafka-3.6-zk"))
+    replay_one_seed(&lab, &format!("{files} --profile kafka-3.6-zk"))
         .code(1)
         .out_has("600");
 
@@ -301,10 +308,10 @@ fn a_setting_that_the_version_ignores_is_unused() {
             3,
         ),
     ] {
-        replay(&lab, &format!("cluster.toml --duration 1s {options}")).code(code);
+        replay_one_seed(&lab, &format!("cluster.toml --duration 1s {options}")).code(code);
     }
     write_scenario(&lab, "settings.unclean.leader.election.enable = true\n");
-    replay(&lab, "s.toml --duration 1s --profile kafka-3.8")
+    replay_one_seed(&lab, "s.toml --duration 1s --profile kafka-3.8")
         .code(3)
         .out_has("s.toml:7");
 }
@@ -378,7 +385,7 @@ fn no_default_in_a_real_log_is_unused() {
                 "s.toml --duration 1s --profile {profile} --allow version --allow acks {}",
                 files.join(" ")
             );
-            replay(&lab, &options).code(0);
+            replay_one_seed(&lab, &options).code(0);
         }
     }
 
@@ -389,12 +396,12 @@ fn no_default_in_a_real_log_is_unused() {
         "4.0.log",
         format!("{old}\tmetadata.recovery.rebootstrap.trigger.ms = 300000\n"),
     );
-    replay(
+    replay_one_seed(
         &lab,
         "s.toml --duration 1s --properties 3.9.log --allow partial-log",
     )
     .code(0);
-    replay(
+    replay_one_seed(
         &lab,
         "s.toml --duration 1s --properties 4.0.log --allow partial-log",
     )
@@ -408,7 +415,7 @@ fn a_note_names_the_value_that_a_default_replaces() {
         .read("cluster.toml")
         .replace("rate =", "acks = \"all\", rate =");
     lab.write("s.toml", scenario);
-    replay(&lab, "s.toml --duration 1s --properties producer-2.8.2.log")
+    replay_one_seed(&lab, "s.toml --duration 1s --properties producer-2.8.2.log")
         .code(3)
         .err_has("Kafka's default producer.app.acks=1 replaces acks=all (s.toml:6)")
         .err_has("client 2.8.2 is simulated");
@@ -447,7 +454,7 @@ fn a_dynamic_value_wins_over_a_logged_one() {
         "two.txt",
         lab.read("configs-4.4.0.txt") + "Dynamic configs for broker 2 are:\n",
     );
-    replay(&lab, "cluster.toml --duration 1s --properties two.txt")
+    replay_one_seed(&lab, "cluster.toml --duration 1s --properties two.txt")
         .code(3)
         .out_has("the brokers disagree on num.replica.fetchers");
 }
@@ -481,7 +488,7 @@ fn a_sensitive_value_is_never_printed() {
              ssl.key.password=hunter2 sensitive=true synonyms={{STATIC_BROKER_CONFIG:ssl.key.password=hunter2}}\n"
         ),
     );
-    let got = replay(
+    let got = replay_one_seed(
         &lab,
         "cluster.toml --duration 1s --properties hidden.txt --verbose",
     )
@@ -496,7 +503,7 @@ fn the_output_about_a_topic_is_refused() {
     let setting = "  min.insync.replicas=2 sensitive=false synonyms={DYNAMIC_TOPIC_CONFIG:min.insync.replicas=2}";
     for text in ["Dynamic configs for topic orders are:", setting] {
         lab.write("topic.txt", text);
-        replay(&lab, "cluster.toml --properties topic.txt")
+        replay_one_seed(&lab, "cluster.toml --properties topic.txt")
             .code(2)
             .err_has("looks like the settings of a topic");
     }
@@ -516,13 +523,13 @@ fn a_text_that_only_resembles_a_dump_loses_no_setting() {
         ("\tmin.insync.replica = 2\n\tnum.replica.fetchers = 2", 3),
     ] {
         lab.write("a.txt", text);
-        replay(&lab, "cluster.toml --duration 1s --properties a.txt").code(code);
+        replay_one_seed(&lab, "cluster.toml --duration 1s --properties a.txt").code(code);
     }
 }
 
 #[test]
 fn the_settings_of_an_authorizer_are_known() {
-    replay(
+    replay_one_seed(
         &lab(),
         "cluster.toml --duration 1s --properties authorizer.properties --verbose",
     )
@@ -577,7 +584,7 @@ fn a_key_with_a_wrong_start_gets_a_suggestion() {
         ("app.acks=1", "producer.app.acks"),
         ("arrivals.rate=5/s", "producer.app.arrivals.rate"),
     ] {
-        replay(&lab, &format!("cluster.toml --set {given}"))
+        replay_one_seed(&lab, &format!("cluster.toml --set {given}"))
             .code(2)
             .err_has(&format!("did you mean \"{meant}\"?"));
     }

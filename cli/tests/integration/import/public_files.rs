@@ -22,7 +22,7 @@ fn another_version_is_unused() {
     let lab = lab();
     let run = |options: &str| {
         lab.run_line(&format!(
-            "isrlab replay last-replica.toml --properties kafka.env --allow controllers --strict --no-files{options}"
+            "isrlab replay last-replica.toml --properties kafka.env --allow controllers --seed 1 --strict --no-files{options}"
         ))
     };
     run("").code(3).out_has("use --profile kafka-3.9");
@@ -80,7 +80,7 @@ fn a_file_with_prefixes_has_one_note_and_is_named() {
             .replace("partitions = 24", "partitions = 3"),
     );
     let got = lab
-        .run_line("isrlab replay prod.toml --properties fast.properties --allow min.insync.replicas --out r")
+        .run_line("isrlab replay prod.toml --properties fast.properties --allow min.insync.replicas --seed 1 --out r")
         .code(0);
     assert!(
         lab.read("r/report.html")

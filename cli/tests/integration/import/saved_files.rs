@@ -11,16 +11,22 @@ const SCENARIO: &str = "title = 't'\nduration = '1s'\nbrokers = 3\ncompare = 'ka
 const APACHE: &str = "KAFKA_NODE_ID=1\nKAFKA_PROCESS_ROLES=broker,controller\nKAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1\n";
 const FLOW: &str = "clusters = east, west\neast->west.enabled = true\n";
 
-/// Replays a quiet cluster. The `files` get the names `f0`, `f1` and so on.
+/// Runs a quiet cluster. The `files` get the names `f0`, `f1` and so on.
 #[track_caller]
-fn replay_in(lab: &Lab, files: &[impl AsRef<[u8]>], options: &str) -> Got {
+fn run_in(lab: &Lab, verb: &str, files: &[impl AsRef<[u8]>], options: &str) -> Got {
     lab.write("s.toml", SCENARIO);
-    let mut command = format!("isrlab replay s.toml --strict {options}");
+    // No seed changes how a file is read.
+    let mut command = format!("isrlab {verb} s.toml --seeds 1 --strict {options}");
     for (index, bytes) in files.iter().enumerate() {
         lab.write(&format!("f{index}"), bytes);
         command += &format!(" --properties f{index}");
     }
     lab.run_line(&command)
+}
+
+#[track_caller]
+fn replay_in(lab: &Lab, files: &[impl AsRef<[u8]>], options: &str) -> Got {
+    run_in(lab, "replay", files, options)
 }
 
 #[track_caller]
@@ -32,7 +38,8 @@ fn replay(file: impl AsRef<[u8]>) -> Got {
 #[track_caller]
 fn check_applies(file: impl AsRef<[u8]>, expected: &str) {
     let lab = Lab::new();
-    replay_in(&lab, &[file], "--out r").code(0);
+    // A sweep stores the same overrides as a replay, and draws no figures of the run.
+    run_in(&lab, "sweep", &[file], "--out r").code(0);
     let plan = lab.json("r/plan.json");
     let layers = &plan["layers"].as_array().unwrap()[1..];
     assert!(

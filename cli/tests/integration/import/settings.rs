@@ -47,7 +47,11 @@ fn replay_with_files(lab: &Lab, file: &str) -> Got {
 
 /// Returns the overrides that a file adds to the stored plan.
 fn applied(lab: &Lab, file: &str) -> String {
-    replay_with_files(lab, file).code(0);
+    // A sweep stores the same overrides as a replay, and draws no figures of the run.
+    lab.run_line(&format!(
+        "isrlab sweep t.toml --properties {file} --out r --force"
+    ))
+    .code(0);
     let plan: Value = serde_json::from_str(&lab.read("r/plan.json")).unwrap();
     let overrides = &plan["layers"].as_array().unwrap()[1..];
     overrides
@@ -79,7 +83,7 @@ fn the_files_of_operators_are_read() {
 #[cfg(unix)]
 fn settings_can_come_from_a_pipe() {
     let lab = Lab::new();
-    let script = "echo min.insync.replicas=2 | \"$0\" replay healthy --duration 1s --out r --properties /dev/stdin";
+    let script = "echo min.insync.replicas=2 | \"$0\" replay healthy --profile kafka-3.9 --duration 1s --out r --properties /dev/stdin";
     let mut shell = std::process::Command::new("sh");
     shell
         .args(["-c", script, env!("CARGO_BIN_EXE_isrlab")])
@@ -124,7 +128,7 @@ fn a_prefix_has_no_effect_in_a_clients_own_file() {
 
     lab.write("file", "key.serializer=a\nproducer.acks=all\n");
     lab.run_line("isrlab init").code(0);
-    lab.run_line("isrlab replay mine.toml --properties file --strict --no-files")
+    lab.run_line("isrlab replay mine.toml --properties file --seed 1 --strict --no-files")
         .code(3)
         .out_has("remove the prefix");
 }
@@ -511,12 +515,12 @@ fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
 
 #[test]
 fn a_setting_takes_effect_or_is_named() {
-    run("replay gate.toml --strict --properties min-isr-3.properties")
+    run("replay gate.toml --seed 1 --strict --properties min-isr-3.properties")
         .code(1)
         .out_has("got 33.5");
     run("replay broker-killed --profile kafka-3.9 --properties min-isr-3.properties")
         .out_has("33.5");
-    let typo = "replay gate.toml --properties typo.properties";
+    let typo = "replay gate.toml --seed 1 --properties typo.properties";
     run(typo)
         .code(3)
         .err_has("1 of 2 settings are used")
@@ -529,11 +533,11 @@ fn a_setting_takes_effect_or_is_named() {
     );
     run_in(
         &lab,
-        "replay own.toml --strict --no-files --properties min-isr-3.properties",
+        "replay own.toml --seed 1 --strict --no-files --properties min-isr-3.properties",
     )
     .code(0)
     .err_has("which has its own min.insync.replicas = 2");
-    run("replay gate.toml --strict --properties min-isr-3.properties --set min.insync.replicas=2")
+    run("replay gate.toml --seed 1 --strict --properties min-isr-3.properties --set min.insync.replicas=2")
         .code(0);
     run(
         "sweep gate.toml --seeds 1 --strict --properties min-isr-3.properties --vary min.insync.replicas=1,2",
@@ -547,7 +551,7 @@ fn a_stored_command_has_the_exit_code_that_the_files_gave() {
     lab.write("t.toml", SCENARIO.replace("kafka-4.4", "kafka-3.9"));
 
     // Both commands read the file in the same way, so they take turns.
-    let replay = "replay";
+    let replay = "replay --seed 1";
     let sweep = "sweep --seeds 2";
     for (verb, more, code) in [
         (sweep, "producer.metadata.recovery.strategy=none", 0),
@@ -583,7 +587,7 @@ fn a_difference_says_why_and_what_resolves_it() {
     lab.write("controller", "process.roles=controller");
     let replay = |options: &str| {
         lab.run_line(&format!(
-            "isrlab replay t.toml --no-files --strict --properties broker {options}"
+            "isrlab replay t.toml --seed 1 --no-files --strict --properties broker {options}"
         ))
     };
 

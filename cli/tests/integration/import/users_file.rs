@@ -240,8 +240,9 @@ fn a_setting_at_its_default_changes_no_verdict() {
         ),
         ("own", "request.timeout.ms=30000", "request.timeout.ms=9000"),
     ] {
-        let command =
-            format!("replay {file}.toml --profile kafka-4.4 --strict --no-files --properties p");
+        let command = format!(
+            "replay {file}.toml --profile kafka-4.4 --seed 1 --strict --no-files --properties p"
+        );
         lab.write("p", default);
         run_in(&lab, &command).code(0);
         lab.write("p", format!("{other}\ncompression.type=producer"));
@@ -250,7 +251,7 @@ fn a_setting_at_its_default_changes_no_verdict() {
 
     // A topic may override the defaults of its brokers.
     lab.write("p", "min.insync.replicas=3\nlog.retention.hours=1");
-    let command = "replay own.toml --profile kafka-4.4 --strict --no-files --properties p";
+    let command = "replay own.toml --profile kafka-4.4 --seed 1 --strict --no-files --properties p";
     run_in(&lab, command)
         .code(0)
         .err_has("which has its own retention.ms");
