@@ -218,7 +218,7 @@ fn a_suspect_stays_unconfirmed_if_its_fix_leaves_the_check_untested() {
 
 #[test]
 fn an_unreported_lag_passes_no_limit_below_the_backlog() {
-    replay("unknown-lag.toml")
+    replay("unknown-lag.toml --seed 1")
         .code(3)
         .out_has("not tested why formula flushed: reported_lag_max >= 1 (a backlog had no report");
 
@@ -233,7 +233,7 @@ fn an_unreported_lag_passes_no_limit_below_the_backlog() {
             lab.read("unknown-lag.toml")
                 .replace("reported_lag_max <= 100", holds),
         );
-        run_in(&lab, "replay s.toml --strict --no-files").code(code);
+        run_in(&lab, "replay s.toml --seed 1 --strict --no-files").code(code);
     }
 }
 
@@ -289,7 +289,7 @@ fn a_wait_that_never_ended_is_a_lower_bound() {
 #[test]
 fn a_duration_is_suggested_only_if_it_works() {
     for name in ["two-down", "slow-move", "stuck"] {
-        replay(&format!("{name}.toml"))
+        replay(&format!("{name}.toml --seed 1"))
             .out_has("cut short")
             .out_lacks("--duration");
     }
@@ -302,8 +302,8 @@ fn a_duration_is_suggested_only_if_it_works() {
 
 #[test]
 fn open_ended_is_not_said_to_change_nothing() {
-    replay("crash.toml --duration 30s").code(3);
-    let got = replay("crash.toml --duration 30s --set open.ended=true").code(0);
+    replay("crash.toml --seed 1 --duration 30s").code(3);
+    let got = replay("crash.toml --seed 1 --duration 30s --set open.ended=true").code(0);
     assert!(!got.err.contains("changes nothing"), "{}", got.shown());
 }
 

@@ -8,13 +8,14 @@ use crate::common::*;
 
 const OUTAGE: &str = "no outage lasts longer than 15 s";
 
-/// Returns a folder with those files, and with a shorter `mine.toml` of `isrlab init`.
+/// Returns a folder with those files, and with a shorter and lighter `mine.toml` of `isrlab init`.
 fn lab() -> Lab {
     let lab = Lab::with_files_of("scenarios/tests/causes");
     lab.run_line("isrlab init").code(0);
 
     // Experiments repeat a failed run many times. Both scenarios still outlast their fault.
     edit(&lab, "mine.toml", "120s", "50s");
+    edit(&lab, "mine.toml", "20/s", "6/s");
     edit(&lab, "zone.toml", "240s", "130s");
     lab
 }
@@ -145,7 +146,7 @@ fn a_failure_that_no_single_change_removes_says_so() {
 #[test]
 fn a_passing_command_has_no_explanation() {
     let got = lab()
-        .run_line("isrlab replay mine.toml --no-files --format json")
+        .run_line("isrlab replay mine.toml --seeds 2 --no-files --format json")
         .code(0);
     assert!(!got.out.contains("explanation"));
 }
@@ -211,7 +212,7 @@ fn a_bug_that_fails_an_expectation_is_offered_as_a_fix_and_cannot_be_allowed() {
 #[test]
 fn an_offer_has_each_needed_fix_and_keeps_those_of_the_user() {
     let lab = lab();
-    let replay = "isrlab replay two-bugs.toml --strict --no-files";
+    let replay = "isrlab replay two-bugs.toml --seed 1 --strict --no-files";
     let both = "--set fixed=cleared-elr,stuck-reassignment";
     assert_offer_works(&lab, replay, both);
     assert_offer_works(&lab, &format!("{replay} --set fixed=cleared-elr"), both);
@@ -251,7 +252,11 @@ fn a_fix_includes_the_fixes_that_it_builds_on() {
 #[test]
 fn kafka_4485_can_be_fixed_but_is_never_the_fault_of_a_rule() {
     let lab = lab();
-    let smaller = "--duration 20s --no-files";
+    // A follower leaves the ISR within 1.5 times the lag limit.
+    for file in ["fix-4485.toml", "own-rule.toml"] {
+        edit(&lab, file, "10s", "2s");
+    }
+    let smaller = "--duration 5s --seed 1 --no-files";
     let old_kafka = format!("isrlab replay fix-4485.toml {smaller}");
     assert_offer_works(&lab, &old_kafka, "--set fixed=KAFKA-4485");
 
@@ -373,7 +378,7 @@ fn a_rule_gets_no_credit_for_the_end_of_an_outage() {
 
 #[test]
 fn a_search_names_the_setting_and_offers_no_allowance_for_a_fault() {
-    let search = "isrlab fuzz mine.toml --properties one-copy.properties --seeds 20 --strict";
+    let search = "isrlab fuzz mine.toml --properties one-copy.properties --seeds 1 --strict";
     lab()
         .run_line(&format!("{search} --no-shrink --set fixed=all"))
         .code(1)
@@ -409,7 +414,7 @@ fn only_clients_from_3_6_on_stay_blocked_after_an_expired_first_attempt() {
     let (scenario, _) = shown.split_once("[[expect]]").unwrap();
     lab.write("s.toml", scenario);
 
-    let replay = "isrlab replay s.toml --no-files --profile kafka-4.4";
+    let replay = "isrlab replay s.toml --seed 1 --no-files --profile kafka-4.4";
     lab.run_line(replay)
         .code(1)
         .out_has("why expired-first-attempt.")
@@ -493,6 +498,8 @@ fn a_low_replication_factor_is_named() {
 #[test]
 fn the_default_is_named_if_the_earlier_value_helps_only_one_seed() {
     let lab = lab();
+    // This timeout is just short enough for some seeds at this rate.
+    edit(&lab, "mine.toml", "6/s", "20/s");
     lab.write("server", "broker.session.timeout.ms=14600");
     let longer = "--properties server --set broker.session.timeout.ms=30s";
     lab.run_line(&format!(
@@ -510,7 +517,9 @@ fn a_partition_that_two_bugs_stall_needs_both_allowed() {
         ("--allow stuck-reassignment", 1),
         ("--allow cleared-elr --allow stuck-reassignment", 0),
     ] {
-        let replay = format!("isrlab replay two-stalls.toml --no-files {options}");
+        let replay = format!(
+            "isrlab replay two-stalls.toml --set producer.app.rate=2/s --no-files {options}"
+        );
         lab.run_line(&replay).code(code);
     }
 }

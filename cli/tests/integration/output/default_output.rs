@@ -216,7 +216,7 @@ fn a_pass_warns_of_what_its_scenario_does_not_expect() {
     lab.write("any-waits.toml", format!("{plain}{no_loss}"));
 
     for (arguments, verdict) in [
-        ("mine.toml", "Passed."),
+        ("mine.toml --seed 1", "Passed."),
         (
             "kafka-4485 --set replica.lag.time.max.ms=2s --duration 7s --profile kafka-0.10.1 --allow KAFKA-4485",
             "Done: nothing was expected.",
@@ -226,7 +226,7 @@ fn a_pass_warns_of_what_its_scenario_does_not_expect() {
             "Done: the scenario showed the expected loss.",
         ),
         ("plain.toml", "Done: nothing was expected."),
-        ("any-waits.toml", "Passed, with 1 warning."),
+        ("any-waits.toml --seed 1", "Passed, with 1 warning."),
     ] {
         let command = format!("isrlab replay {arguments} --no-files");
         let got = lab.run_line(&command).code(0);

@@ -1,6 +1,6 @@
 //! The `report.html` of each command.
 
-use crate::cases::{lab, run_in};
+use crate::cases::run_in;
 use crate::common::*;
 
 #[test]
@@ -187,7 +187,7 @@ fn the_page_of_a_sweep_has_the_failure_and_its_command() {
 
 #[test]
 fn only_old_brokers_that_replace_a_silent_leader_get_a_note() {
-    let lab = lab();
+    let lab = Lab::new();
     let text =
         include_str!("../../../../scenarios/tests/cases/failover/fetcher-blocks-failover.toml");
     lab.write("m.toml", text);
@@ -209,7 +209,7 @@ fn only_old_brokers_that_replace_a_silent_leader_get_a_note() {
 
 #[test]
 fn only_runs_that_rest_on_an_unvalidated_part_say_so() {
-    let lab = lab();
+    let lab = Lab::new();
     lab.write(
         "m.toml",
         include_str!("../../../../scenarios/tests/cases/isr/added-replica-old-kafka.toml"),

@@ -63,10 +63,10 @@ fn a_pass_hides_no_harm() {
             ),
             ("replay short-retention.toml --strict --no-files", 0),
             (
-                "replay two-sites.toml --strict --no-files --allow not-simulated.controller-loss",
+                "replay two-sites.toml --strict --no-files --allow not-simulated.controller-loss --seed 1",
                 0,
             ),
-            ("replay no-value.toml --strict --no-files", 0),
+            ("replay no-value.toml --strict --no-files --seed 1", 0),
         ],
     );
 }
@@ -500,14 +500,15 @@ fn the_largest_loss_of_all_seeds_is_shown_and_repeated() {
 fn a_terminal_shows_the_verdict_in_colour() {
     let lab = Lab::with_files_of(FOLDER);
     for (option, painted) in [
-        ("--seed=1", "\x1b[32m\x1b[1mPassed"),
+        ("--duration=120s", "\x1b[32m\x1b[1mPassed"),
         (
             "--set=broker.session.timeout.ms=18s",
             "\x1b[31m\x1b[1mFailed",
         ),
         ("--duration=12s", "\x1b[33m\x1b[1mIncomplete"),
     ] {
-        let mut command = lab.command(&["replay", "mine.toml", "--strict", "--no-files", option]);
+        let mut command = lab.command(&["replay", "mine.toml", "--strict", "--no-files"]);
+        command.args(["--seed=1", option]);
         let output = command.env("CLICOLOR_FORCE", "1").output().unwrap();
         let got = Got::of(option.to_owned(), output);
         assert!(got.verdict().starts_with(painted), "{}", got.shown());

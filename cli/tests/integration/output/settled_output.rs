@@ -1,15 +1,26 @@
 //! Tables, figures and sentences agree with runs that settle and with timers that move.
 
-use crate::cases::{lab, metrics, run_in};
+use crate::cases::{case, metrics, run_in};
 use crate::common::Lab;
 
 /// Broker 1 is down from 10 s to 70 s. Broker 2, which then leads pay-0, loses power at 30 s.
 const CASE: &str = "second-broker-dies.toml";
 
+/// Returns a folder with [`CASE`]. Its topic `clicks` needs little load here.
+fn lab() -> Lab {
+    let lab = Lab::new();
+    let text = std::fs::read_to_string(case("second-broker-dies")).unwrap();
+    lab.write(CASE, text.replace("50/s", "5/s"));
+    lab
+}
+
 #[test]
 fn the_row_of_settling_counts_outages() {
     let lab = lab();
-    run_in(&lab, &format!("replay {CASE} --duration 35s --out o"));
+    run_in(
+        &lab,
+        &format!("replay {CASE} --duration 35s --seed 1 --out o"),
+    );
     let last = lab.rows("o/overview.csv").pop().unwrap();
     assert_eq!(last["time_ms"], "35000.000000");
     assert_eq!(last["unavailable_partitions"], "2");
@@ -41,7 +52,7 @@ fn an_outage_without_an_end_is_marked() {
     for (duration, count) in [("35s", 1), ("200s", 0)] {
         let got = run_in(
             &lab(),
-            &format!("replay {CASE} --duration {duration} --no-files --verbose"),
+            &format!("replay {CASE} --duration {duration} --seed 1 --no-files --verbose"),
         );
         for text in ["from 30 s, not ended", "the run was cut short"] {
             assert_eq!(got.out.matches(text).count(), count, "{}", got.shown());

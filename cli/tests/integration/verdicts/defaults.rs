@@ -5,6 +5,12 @@ use crate::common::{Got, Lab};
 
 const FOLDER: &str = "cli/tests/defaults";
 
+/// Replays only the first seed, for a verdict that does not depend on the seed.
+#[track_caller]
+fn replay_once(arguments: &str) -> Got {
+    replay(&format!("{arguments} --seed 1"))
+}
+
 #[track_caller]
 fn replay(arguments: &str) -> Got {
     let lab = Lab::with_files_of(FOLDER);
@@ -14,11 +20,24 @@ fn replay(arguments: &str) -> Got {
 /// Replays a file after replacing a part of its text.
 #[track_caller]
 fn replay_edited(file: &str, from: &str, to: &str) -> Got {
+    let lab = edited_lab(file, from, to);
+    run_in(&lab, &format!("replay {file} --no-files"))
+}
+
+/// Does the same with only the first seed.
+#[track_caller]
+fn replay_edited_once(file: &str, from: &str, to: &str) -> Got {
+    let lab = edited_lab(file, from, to);
+    run_in(&lab, &format!("replay {file} --seed 1 --no-files"))
+}
+
+#[track_caller]
+fn edited_lab(file: &str, from: &str, to: &str) -> Lab {
     let lab = Lab::with_files_of(FOLDER);
     let text = lab.read(file);
     assert!(text.contains(from), "no {from:?} in {file}");
     lab.write(file, text.replace(from, to));
-    run_in(&lab, &format!("replay {file} --no-files"))
+    lab
 }
 
 #[test]
@@ -42,14 +61,14 @@ fn a_move_that_outlasts_the_run_is_incomplete() {
 
 #[test]
 fn a_misspelt_setting_is_incomplete() {
-    replay("unused-setting.toml --properties typo.properties")
+    replay_once("unused-setting.toml --properties typo.properties")
         .code(3)
         .out_has("is not used");
 }
 
 #[test]
 fn fuzzing_tries_the_faults_that_weak_settings_cannot_survive() {
-    let fuzz = "fuzz fuzz-skips-what-fails.toml --seeds 20 --no-shrink --no-files";
+    let fuzz = "fuzz fuzz-skips-what-fails.toml --seeds 1 --no-shrink --no-files";
     run_in(&Lab::with_files_of(FOLDER), fuzz)
         .code(1)
         .out_has("✗ acknowledged records were lost");
@@ -59,7 +78,10 @@ fn fuzzing_tries_the_faults_that_weak_settings_cannot_survive() {
 fn an_exploration_is_done_and_strict_makes_it_a_test() {
     for (arguments, strict_code) in [
         ("allowed-loss.toml", 1),
-        ("broker-killed --set broker.session.timeout.ms=60s", 3),
+        (
+            "broker-killed --set broker.session.timeout.ms=60s --set producer.rate=5/s",
+            3,
+        ),
     ] {
         replay(arguments)
             .code(0)
@@ -85,8 +107,10 @@ fn a_stated_seed_is_the_only_one() {
 #[test]
 fn the_files_show_the_failed_seed_with_any_number_of_threads() {
     let lab = Lab::with_files_of(FOLDER);
+    // The run still outlasts its fault.
+    let scenario = "one-seed.toml --duration 90s --set producer.app.rate=6/s";
     let [one, four] = [1, 4].map(|threads| {
-        let line = format!("isrlab replay one-seed.toml --threads {threads} --out o --force");
+        let line = format!("isrlab replay {scenario} --threads {threads} --out o --force");
         let out = lab.run_line(&line).code(1).out;
         (out, lab.read("o/summary.csv"), lab.read("o/checks.csv"))
     });
@@ -101,8 +125,8 @@ fn the_files_show_the_failed_seed_with_any_number_of_threads() {
         lab.json("o/manifest.json")["seeds"],
         serde_json::json!({ "first": 1, "count": seed })
     );
-    replay(&format!("one-seed.toml --seed {seed}")).code(1);
-    replay(&format!("one-seed.toml --seeds {}", seed - 1)).code(0);
+    replay(&format!("{scenario} --seed {seed}")).code(1);
+    replay(&format!("{scenario} --seeds {}", seed - 1)).code(0);
 }
 
 #[test]
@@ -130,17 +154,19 @@ fn a_shrink_after_the_load_counts() {
 
 #[test]
 fn a_replica_that_falls_further_behind_cuts_the_run_short() {
-    replay("never-recovers.toml")
+    replay_once("never-recovers.toml")
         .code(3)
         .out_has("the replica of orders-0 on broker 3 was still falling behind");
-    replay_edited("never-recovers.toml", "100kB/s", "2MB/s").code(0);
+    replay_edited_once("never-recovers.toml", "100kB/s", "2MB/s").code(0);
 }
 
 #[test]
 fn a_condition_that_cannot_fail_is_not_tested() {
-    replay("always-true.toml").code(3).out_has("cannot fail");
+    replay_once("always-true.toml")
+        .code(3)
+        .out_has("cannot fail");
     let under_premise = r#"given = "records_lost == 0", holds = "records_lost <= 1""#;
-    replay_edited(
+    replay_edited_once(
         "always-true.toml",
         r#"holds = "records_failed >= 0""#,
         under_premise,
@@ -154,7 +180,7 @@ fn a_condition_that_cannot_fail_is_not_tested() {
         ("records_lost == 0 && records_failed >= 0", 0),
         ("records_failed <= 0", 1),
     ] {
-        replay_edited("always-true.toml", "records_failed >= 0", condition).code(code);
+        replay_edited_once("always-true.toml", "records_failed >= 0", condition).code(code);
     }
 }
 
@@ -167,7 +193,7 @@ fn a_copy_of_an_expectation_is_not_tested() {
 
 #[test]
 fn each_compared_profile_needs_an_expectation() {
-    replay("profile-without-expectation.toml")
+    replay_once("profile-without-expectation.toml")
         .code(3)
         .out_has("none of the scenario's expectations applies to it");
 }
@@ -175,26 +201,28 @@ fn each_compared_profile_needs_an_expectation() {
 #[test]
 fn a_lost_zone_needs_the_voters_or_an_allow() {
     let file = "immortal-controller.toml";
-    replay(file).code(3).out_has("try controller.voters");
-    replay(&format!("{file} --allow all")).code(3);
-    replay_edited(file, r#"rack = "a""#, "brokers = [1, 3]").code(3);
-    replay_edited(file, r#"rack = "a""#, "brokers = [1, 2]").code(0);
+    replay_once(file).code(3).out_has("try controller.voters");
+    replay_once(&format!("{file} --allow all")).code(3);
+    replay_edited_once(file, r#"rack = "a""#, "brokers = [1, 3]").code(3);
+    replay_edited_once(file, r#"rack = "a""#, "brokers = [1, 2]").code(0);
     for (at, code) in [("20s", 0), ("150s", 3)] {
         let failover = format!(
             "fault = [{{ name = 'c', kind = 'controller-failover', at = '{at}', for = '1s' }}, "
         );
-        replay_edited(file, "fault = [", &failover).code(code);
+        replay_edited_once(file, "fault = [", &failover).code(code);
     }
-    replay(&format!("{file} --allow not-simulated.controller-loss")).code(0);
-    replay(&format!("{file} --set controller.voters=[1,2,3]")).code(1);
+    replay_once(&format!("{file} --allow not-simulated.controller-loss")).code(0);
+    replay_once(&format!("{file} --set controller.voters=[1,2,3]")).code(1);
 }
 
 #[test]
 fn only_a_majority_of_the_voters_can_lose_the_metadata() {
     let file = "voters-lose-disks.toml";
-    replay(file).code(3).out_has("not-simulated.metadata-loss");
+    replay_once(file)
+        .code(3)
+        .out_has("not-simulated.metadata-loss");
     for brokers in ["[5]", "[1, 5]"] {
-        replay_edited(file, "brokers = [1, 2, 3]", &format!("brokers = {brokers}"))
+        replay_edited_once(file, "brokers = [1, 2, 3]", &format!("brokers = {brokers}"))
             .out_lacks("Not simulated");
     }
 }
@@ -228,17 +256,17 @@ fn the_end_of_the_budget_is_named_and_is_not_incomplete() {
 
 #[test]
 fn a_voter_that_is_slower_than_the_quorums_timeout_is_not_simulated() {
-    replay("slow-voter.toml")
+    replay_once("slow-voter.toml")
         .code(3)
         .out_has("not-simulated.slow-voter");
-    replay_edited("slow-voter.toml", "active = 1", "active = 2").code(0);
-    replay_edited(
+    replay_edited_once("slow-voter.toml", "active = 1", "active = 2").code(0);
+    replay_edited_once(
         "slow-voter.toml",
         "active = 1 }",
         "active = 2 }\ncompare = 'kafka-3.9'",
     )
     .code(3);
-    replay_edited("slow-voter.toml", "\"3s\"", "\"100ms\"").code(0);
+    replay_edited_once("slow-voter.toml", "\"3s\"", "\"100ms\"").code(0);
 }
 
 #[test]

@@ -7,9 +7,15 @@ fn lab() -> Lab {
     Lab::with_files_of("scenarios/tests/gate")
 }
 
-/// Replays a file of that folder with `--strict`, after each replacement in `edits`.
+/// Calls [`replay_seeds`] with one seed, which is enough for a rule that judges each run.
 #[track_caller]
 fn replay(name: &str, edits: &[(&str, &str)], options: &str) -> Got {
+    replay_seeds(name, edits, &format!("--seed 1 {options}"))
+}
+
+/// Replays a file of that folder with `--strict`, after each replacement in `edits`.
+#[track_caller]
+fn replay_seeds(name: &str, edits: &[(&str, &str)], options: &str) -> Got {
     let lab = lab();
     let mut text = lab.read(&format!("{name}.toml"));
     for (old, new) in edits {
@@ -88,10 +94,17 @@ fn each_listed_sweep_and_search_has_its_exit_code() {
 
 #[test]
 fn the_suggested_duration_shows_the_whole_fault() {
-    let short = replay("producer-cut-off", &[], "").code(3);
+    // Fewer and larger records fill the buffer as fast.
+    let edits = [("100/s", "10/s"), ("= 10000", "= 100000")];
+    let short = replay("producer-cut-off", &edits, "").code(3);
     let (_, advice) = short.out.split_once("try --duration ").unwrap();
     let duration = advice.split(' ').next().unwrap();
-    replay("producer-cut-off", &[], &format!("--duration {duration}")).code(1);
+    replay(
+        "producer-cut-off",
+        &edits,
+        &format!("--duration {duration}"),
+    )
+    .code(1);
 }
 
 #[test]
@@ -168,9 +181,9 @@ fn one_seed_in_which_a_record_meets_the_fault_is_enough() {
         ("20/s", "1/s"),
     ];
     let mut single =
-        (1..=5).map(|seed| replay("one-crash", &edits, &format!("--seed {seed}")).code);
+        (1..=5).map(|seed| replay_seeds("one-crash", &edits, &format!("--seed {seed}")).code);
     assert!(single.any(|code| code == 3));
-    replay("one-crash", &edits, "--seeds 50").code(0);
+    replay_seeds("one-crash", &edits, "--seeds 50").code(0);
 }
 
 #[test]
@@ -295,7 +308,7 @@ fn a_duration_is_suggested_only_if_a_longer_run_can_help() {
 /// Returns a metric of a replay; `None` if it has no value.
 fn metric(arguments: &str, name: &str) -> Option<f64> {
     let got = lab().run_line(&format!(
-        "isrlab replay {arguments} --no-files --format json"
+        "isrlab replay {arguments} --seed 1 --no-files --format json"
     ));
     got.json()["cells"][0]["metrics"][name]["max"].as_f64()
 }
@@ -413,13 +426,14 @@ fn a_link_fault_of_a_broker_has_its_fetches_but_not_its_heartbeats() {
 #[test]
 fn the_classic_faults_meet_a_slow_producer_that_a_weak_setting_harms() {
     let lab = lab();
+    let file = "busy-and-quiet-topic.toml";
+    lab.write(file, lab.read(file).replace("20/s", "5/s"));
+
     // Only the quiet topic has a single required copy.
     let options =
         "--seeds 1 --no-shrink --strict --no-files --set topic.audit.min.insync.replicas=1";
     for first in ["0s", "50s"] {
-        let command = format!(
-            "fuzz busy-and-quiet-topic.toml {options} --set producer.cron.arrivals.first={first}"
-        );
+        let command = format!("fuzz {file} {options} --set producer.cron.arrivals.first={first}");
         let got = run_in(&lab, &command).code(1);
         assert!(!got.out.contains("not fully tested"), "{}", got.shown());
     }
@@ -430,7 +444,7 @@ fn only_force_replaces_an_edited_result_or_a_folder_named_parts() {
     let lab = lab();
     let replay = |options: &str| {
         lab.run_line(&format!(
-            "isrlab replay records-of-5-kb.toml --duration 1s{options}"
+            "isrlab replay records-of-5-kb.toml --duration 1s --seed 1{options}"
         ))
     };
     for (folder, out) in [("r", " --out r"), ("isrlab-out/records-of-5-kb", "")] {

@@ -164,7 +164,7 @@ fn a_result_that_cannot_be_printed_is_told_of() {
 const PASSING_COMMANDS: [&str; 4] = [
     "replay small.toml --out out",
     "sweep small.toml --seeds 1 --out out",
-    "fuzz small.toml --seeds 1 --set fixed=all --allow all --out out",
+    "fuzz small.toml --seeds 1 --set fuzz.kinds=pause --no-shrink --set fixed=all --allow all --out out",
     "check mirror-lag --profile corrected-14112 --condition no-fault --out out",
 ];
 

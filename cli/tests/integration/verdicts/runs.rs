@@ -1,9 +1,16 @@
 //! The exit code and the verdict of a run: what passes, what fails and what is incomplete.
 
-use crate::cases::{case, lab, metric, run, run_in};
+use crate::cases::{case, metric, run, run_in};
 use crate::common::{Lab, unwrapped};
 
 const LOSS_FAILS: &str = "✗ acknowledged records were lost (committed-is-kept)";
+
+/// Returns a folder with only this case.
+fn lab_with(name: &str) -> Lab {
+    let lab = Lab::new();
+    std::fs::copy(case(name), lab.path(&format!("{name}.toml"))).unwrap();
+    lab
+}
 
 /// File, exit code, and parts of the output.
 const CASES: [(&str, i32, &[&str]); 20] = [
@@ -173,7 +180,9 @@ fn a_violation_must_be_expected_by_name_and_must_then_happen() {
             "s.toml",
             format!("{text}\n[[expect]]\nthat = \"x\"\n{expectation}"),
         );
-        lab.run_line(&format!("isrlab replay s.toml --no-files{options}"))
+        lab.run_line(&format!(
+            "isrlab replay s.toml --seed 1 --no-files{options}"
+        ))
     };
     run("violates = \"committed-is-kept\"", " --strict")
         .code(0)
@@ -216,7 +225,7 @@ fn only_a_condition_that_requires_a_loss_expects_it() {
             "s.toml",
             format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
         );
-        lab.run_line("isrlab replay s.toml --no-files --strict --profile kafka-4.4")
+        lab.run_line("isrlab replay s.toml --seed 1 --no-files --strict --profile kafka-4.4")
             .code(code);
     }
 }
@@ -235,39 +244,45 @@ fn a_shorter_run_excuses_no_expectation_of_a_file() {
             "s.toml",
             format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
         );
-        lab.run_line("isrlab replay s.toml --no-files --strict --duration 5s --profile post-4485")
-            .code(1);
+        lab.run_line(
+            "isrlab replay s.toml --seed 1 --no-files --strict --duration 5s --profile post-4485",
+        )
+        .code(1);
     }
 }
 
 #[test]
 fn a_partition_that_is_never_writable_is_unavailable() {
-    let command = "replay never-writable.toml --strict";
+    let command = "replay never-writable.toml --strict --seed 1";
     run(command)
         .code(1)
         .out_has("smaller than min.insync.replicas");
     // The last records wait beyond the end of the load.
     assert!(metric(command, "unavailable_ms_max") > 60_000.0);
-    let command = "replay gate.toml --set min.insync.replicas=4 --profile kafka-3.3 --verbose";
+    let command = "replay gate.toml --set min.insync.replicas=4 --set producer.app.rate=3/s \
+        --profile kafka-3.3 --seed 1 --verbose";
     run(command).out_has("3 partitions not healthy at the end");
     assert!(metric(command, "unavailable_ms_max") > 120_000.0);
 }
 
 #[test]
 fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
-    let command = "isrlab replay gate.toml --no-files --junit gate.toml/j.xml";
-    lab().run_line(command).code(3).out_has("\n? ");
-    run_in(&lab(), "check isr --profile post-4485 --timeout 1ms").code(3);
+    let lab = lab_with("gate");
+    let command = "isrlab replay gate.toml --seed 1 --no-files --junit gate.toml/j.xml";
+    lab.run_line(command).code(3).out_has("\n? ");
+    run_in(&lab, "check isr --profile post-4485 --timeout 1ms").code(3);
 }
 
 #[test]
 fn a_strict_search_does_not_spare_weak_settings() {
     for min_isr in [1, 2] {
         run(&format!(
-            "fuzz no-expectation.toml --seeds 1 --no-shrink --strict --set min.insync.replicas={min_isr}"
+            "fuzz no-expectation.toml --seeds 1 --no-shrink --strict --set producer.app.rate=6/s \
+             --set min.insync.replicas={min_isr}"
         ))
         .code(1)
-        .out_has(LOSS_FAILS).out_has("when cut off the followers, then destroy the leader's disk");
+        .out_has(LOSS_FAILS)
+        .out_has("when cut off the followers, then destroy the leader's disk");
     }
 }
 
@@ -275,7 +290,7 @@ fn a_strict_search_does_not_spare_weak_settings() {
 fn a_fault_that_never_happens_is_no_pass() {
     for command in [
         "sweep gate.toml --seeds 1 --duration 9s --vary min.insync.replicas=2,3",
-        "replay gate.toml --duration 9s",
+        "replay gate.toml --seed 1 --duration 9s",
         "sweep never.toml --seeds 2 --strict",
     ] {
         run(command).code(3).out_has("never happened");
@@ -289,14 +304,15 @@ fn an_event_that_never_happened_is_later_than_the_run() {
 
 #[test]
 fn an_invariant_can_limit_an_outage() {
-    let lab = lab();
+    let lab = lab_with("no-expectation");
     lab.write(
         "writable.toml",
         "[[invariant]]\nname = 'leader'\ncondition = 'writable'\nwithin = '2s'",
     );
     run_in(
         &lab,
-        "replay no-expectation.toml --invariants writable.toml --strict --no-files",
+        "replay no-expectation.toml --invariants writable.toml --set producer.app.rate=6/s \
+         --seed 1 --strict --no-files",
     )
     .code(1);
 }
@@ -315,7 +331,7 @@ fn a_risk_from_a_known_bug_is_a_warning_unless_it_is_required() {
 
 #[test]
 fn a_risk_is_a_finding_of_a_search_unless_its_loss_is_allowed() {
-    let lab = lab();
+    let lab = Lab::new();
     lab.write(
         "busy.toml",
         "title = 'busy'\nduration = '60s'\ncompare = 'kafka-0.10.2'\nbrokers = 3\n\
@@ -375,7 +391,7 @@ fn a_partition_has_recovered_if_it_appends_the_batches_that_expire_in_their_prod
 
 #[test]
 fn an_expected_risk_does_not_excuse_the_loss() {
-    let lab = lab();
+    let lab = lab_with("fetch-for-later-epoch");
     let scenario = lab.read("fetch-for-later-epoch.toml");
     lab.write(
         "risk.toml",
@@ -393,16 +409,17 @@ fn a_search_tells_expectations_with_one_sentence_apart() {
     run("fuzz same-sentence-holds.toml --seeds 1 --strict").code(0);
 
     // The search drops the first expectation in the second file, so the failing one moves.
-    let lab = lab();
+    let lab = lab_with("same-sentence");
     let text = lab.read("same-sentence.toml");
     lab.write(
         "moved.toml",
         text.replace("holds = \"records_lost == 0\"", "violates = 'recovers'"),
     );
+    let small = "--seeds 1 --set fuzz.kinds=crash --duration 20s --set producer.app.rate=2/s";
     for name in ["same-sentence", "moved"] {
         run_in(
             &lab,
-            &format!("fuzz {name}.toml --seeds 1 --set fuzz.kinds=crash --strict --out {name}"),
+            &format!("fuzz {name}.toml {small} --strict --out {name}"),
         )
         .code(1)
         .out_has(&format!("✗ orders are safe ({name}.toml:12)"));

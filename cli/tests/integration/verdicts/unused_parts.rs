@@ -3,10 +3,13 @@
 use crate::cases::run_in;
 use crate::common::{Got, Lab};
 
+/// No slip depends on the seed, so one is enough.
+const OPTIONS: &str = "--strict --no-files --seed 1";
+
 #[track_caller]
 fn replay(name: &str, options: &str) -> Got {
     let lab = Lab::with_files_of("scenarios/tests/unused");
-    let command = format!("replay {name}.toml --strict --no-files {options}");
+    let command = format!("replay {name}.toml {OPTIONS} {options}");
     run_in(&lab, command.trim())
 }
 
@@ -16,7 +19,7 @@ fn replay_with(rest: &str, options: &str) -> Got {
     let lab = Lab::new();
     let cluster = "title = 't'\nduration = '40s'\nbrokers = 5\ntopic = [{ name = 't', replicas = [1, 2, 3] }]";
     lab.write("s.toml", format!("{cluster}\n{rest}"));
-    let command = format!("replay s.toml --strict --no-files {options}");
+    let command = format!("replay s.toml {OPTIONS} {options}");
     run_in(&lab, command.trim())
 }
 
@@ -202,7 +205,7 @@ fn a_held_message_acts_on_the_broker_of_its_link() {
         fault = [{ name = 'f', kind = 'hold', message = 'produce', at = '2s', for = '5s' }]\n\
         expect = [{ that = 'e', holds = 'records_lost == 0', of = 'producer a' }]";
     lab.write("s.toml", scenario);
-    let got = run_in(&lab, "replay s.toml --strict --no-files").code(3);
+    let got = run_in(&lab, &format!("replay s.toml {OPTIONS}")).code(3);
     got.out_has("the producer a took no part");
 }
 
@@ -274,11 +277,7 @@ fault = [{ name = 'f', kind = 'min-isr-change', topic = 'a', at = '1s', min.insy
 expect = [{ that = 'x', of = 'topic a', holds = 'records_failed == 0' }]",
     );
     for (topic, code) in [("a", 0), ("b", 3)] {
-        run_in(
-            &lab,
-            &format!("replay s.toml --strict --no-files {}", change(topic)),
-        )
-        .code(code);
+        run_in(&lab, &format!("replay s.toml {OPTIONS} {}", change(topic))).code(code);
     }
 }
 
