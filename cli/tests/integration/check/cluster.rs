@@ -34,7 +34,7 @@ fn a_saved_scenario_shows_the_violation_and_not_with_the_fix() {
 fn a_counterexample_that_no_timed_run_shows_is_not_saved() {
     let lab = Lab::new();
     // The follower catches up within the step in which it joins too early.
-    lab.run_line("isrlab check cluster --search no-epoch-start-check --save run.toml")
+    lab.run_line("isrlab check cluster --search no-epoch-start-check --late fetch --save run.toml")
         .err_has("does not show the violation");
     assert!(!lab.path("run.toml").exists());
 }

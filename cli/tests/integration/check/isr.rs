@@ -186,7 +186,8 @@ fn an_own_rule_mixes_with_a_built_in_one() {
 #[test]
 fn the_summary_says_what_the_model_leaves_out() {
     // With two ticks in the lag time, nothing happens during a wait of 5 s.
-    let line = format!("{PATIENT} {ESTABLISHED} {AT_10_S} --rule rejoin-wait --set rule.wait=5s");
+    let rule = "--rule rejoin-wait --set rule.wait=5s";
+    let line = format!("{PATIENT} --start established --behaviour diligent {AT_10_S} {rule}");
     let lab = Lab::new();
     lab.run_line(&line)
         .code(3)
@@ -313,7 +314,8 @@ fn the_saved_run_is_the_first_violation_that_the_simulator_can_replay() {
         .err_has("this run has a restart");
     assert!(!lab.path("run.toml").exists());
 
-    lab.run_line(&line).code(1);
+    lab.run_line(&format!("{line} --start election --behaviour any"))
+        .code(1);
     assert!(lab.read("run.toml").contains("violates earlier-commits"));
 }
 
@@ -452,7 +454,11 @@ fn a_search_that_cannot_test_commits_does_not_pass_them() {
             "--set min.insync.replicas=3 --require commits-resume",
             3,
         ),
-        ("'true'\nleaves = 'base && min_isr > 0'", "", 1),
+        (
+            "'true'\nleaves = 'base && min_isr > 0'",
+            "--start established --behaviour any",
+            1,
+        ),
     ] {
         lab.write("mine.toml", format!("high.watermark.waits = {waits}"));
         lab.run_line(&format!(

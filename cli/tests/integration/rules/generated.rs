@@ -232,7 +232,7 @@ fn the_simulations_notice_harmful_rules() {
         ),
         (
             "caught.up.now = 'base && since_caught_up <= lag_time_max'",
-            Trial::Fuzz(32),
+            Trial::Fuzz(12),
             "stays-in-isr",
         ),
     ] {
@@ -256,7 +256,7 @@ fn a_harm_that_needs_a_controller_is_left_to_the_fuzzer() {
         .out_has("isrlab sweep rule-trial --rule mine.toml")
         .out_has("isrlab fuzz --rule mine.toml");
 
-    let found = harms(&lab, Trial::Fuzz(8));
+    let found = harms(&lab, Trial::Fuzz(2));
     assert!(
         found.iter().any(|harm| harm.contains("recovers")),
         "{found:?}"

@@ -257,11 +257,12 @@ fn a_rule_that_is_only_safe_with_prompt_removals_fails() {
         .out_has("Broker 2 does not fetch for 125 s.")
         .out_has("At 15 s the leader decided to remove broker 2.")
         .out_has("high.watermark.waits is false");
-    lab.run_line(&format!("{line} --save run.toml"))
-        .err_has("a late removal");
+    let output = lab
+        .run_line(&format!("{line} --save run.toml --format json"))
+        .err_has("a late removal")
+        .json();
 
     // The time bounds still assume prompt removals.
-    let output = lab.run_line(&format!("{line} --format json")).json();
     assert_eq!(entry(&output, "g1")["verdict"], "holds");
     assert_eq!(entry(&output, "leaves-isr")["detail"], "15 s");
 }
@@ -398,7 +399,7 @@ fn an_old_rule_only_warns_of_kafka_7128() {
     ))
     .code(1);
 
-    let own_rule = format!("--rule joins-at-hw.toml {election}");
+    let own_rule = format!("--rule joins-at-hw.toml --followers 1 {election}");
     check(&format!("--profile post-4485 {own_rule}"))
         .code(3)
         .out_has("Never tested")

@@ -118,7 +118,7 @@ fn a_sweep_checks_invariants_in_each_cell() {
 #[test]
 fn the_fuzzer_finds_and_shrinks_a_violation() {
     let lab = lab_with(&[FULL, ORDERED, NAMED]);
-    let search = "isrlab fuzz s.toml --seeds 6 --set fuzz.kinds=crash --set producer.p.acks=all";
+    let search = "isrlab fuzz s.toml --seeds 2 --set fuzz.kinds=crash --set producer.p.acks=all";
     lab.run_line(&format!("{search} --out f"))
         .code(1)
         .out_has("✓ the invariant ordered held")

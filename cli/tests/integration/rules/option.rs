@@ -137,7 +137,10 @@ fn a_release_selects_its_profile_in_options_and_files() {
     let expect =
         "[[expect]]\nthat = 'false'\nunder = 'kafka-3.9.0'\nholds = 'isr_shrinks > 100000'";
     lab.write("s.toml", SMALL.replace("post-4485", "kafka-3.9.1") + expect);
-    for command in ["replay", "fuzz --seeds 1 --no-shrink"] {
+    for command in [
+        "replay --seed 1",
+        "fuzz --seeds 1 --no-shrink --set fuzz.kinds=metadata-delay",
+    ] {
         lab.run_line(&format!("isrlab {command} s.toml --no-files"))
             .code(1)
             .err_has("kafka-3.9.1 selects the profile kafka-3.9,");

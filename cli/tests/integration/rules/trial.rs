@@ -11,35 +11,54 @@ const SMALL: &str = "--start established --followers 1";
 fn each_harmful_rule_fails_in_its_situation() {
     let lab = lab();
     lab.write("idle.toml", "joins = 'base && offset > previous_offset'");
-    for (rule, harm) in [
-        ("caught-up-join", "✗ commits resume under a throttle"),
-        ("complete-reads.toml", "✗ commits resume under a throttle"),
+    // Each run ends soon after its harm shows. With --profile, Kafka's own rule does not run beside the harmful one.
+    for (rule, duration_s, harm) in [
+        ("caught-up-join", 125, "✗ commits resume under a throttle"),
+        (
+            "complete-reads.toml",
+            125,
+            "✗ commits resume under a throttle",
+        ),
         (
             "exact-read.toml",
+            156,
             "✗ the ISR is full after a rolling restart",
         ),
         (
             "exact-probation.toml",
+            101,
             "✗ a follower rejoins after it has refilled its disk",
         ),
         (
             "exact-caught-up.toml",
+            40,
             "✗ a healthy follower stays in the ISR",
         ),
-        ("idle.toml", "✗ the ISR of an idle partition is full"),
-        ("hybrid", "✗ writes continue when a follower dies again"),
+        ("idle.toml", 156, "✗ the ISR of an idle partition is full"),
+        (
+            "hybrid",
+            100,
+            "✗ writes continue when a follower dies again",
+        ),
         (
             "must-advance.toml",
+            100,
             "✗ commits resume while another topic uses up the throttle",
         ),
-        ("old-base.toml", "✗ a healthy follower stays in the ISR"),
+        ("old-base.toml", 30, "✗ a healthy follower stays in the ISR"),
         (
             "slow-spare.toml",
+            100,
             "✗ writes continue while a follower stays slow",
         ),
-        ("gives-up.toml", "(high-watermark-within-isr)"),
+        (
+            "gives-up.toml",
+            350,
+            "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
+        ),
     ] {
-        lab.run_line(&format!("{TRIAL} --rule {rule} --seeds 1 --verbose"))
+        let options = format!("--profile kafka-4.4 --duration {duration_s}s --seeds 1 --verbose");
+        lab.run_line(&format!("{TRIAL} --rule {rule} {options}"))
             .code(1)
             .out_has(harm);
     }
@@ -51,13 +70,13 @@ fn the_expectations_apply_with_another_profile_and_with_parameters() {
     let line = format!("{TRIAL} --rule probation.toml --profile kafka-3.9 --seeds 1");
     lab.run_line(&line).code(0).out_has("11 expectations held");
 
-    lab.run_line(&format!("{line} --set rule.periods=20"))
+    lab.run_line(&format!("{line} --set rule.periods=20 --duration 100s"))
         .code(1)
         .out_has("✗ writes continue during a rolling restart");
 
     // Each value of the parameter has a column of waits beside Kafka's.
     lab.run_line(&format!(
-        "{TRIAL} --rule probation.toml --seeds 1 --vary rule.periods=1,20"
+        "{TRIAL} --rule probation.toml --seeds 1 --vary rule.periods=1,20 --duration 100s"
     ))
     .code(1)
     .out_has("topic restart longest wait max 25 s");
@@ -79,9 +98,12 @@ fn a_base_replaces_the_rule_of_a_version_in_a_model_check() {
     lab.write("old.toml", "base = 'post-4485'");
 
     // Kafka 4.4 has the fix of KAFKA-7128, so that bug excuses no rule that brings it back.
-    lab.run_line("isrlab check isr --rule old.toml --lag 2 --profile kafka-4.4")
-        .code(1)
-        .out_has("without records that the previous leader committed");
+    let election = "--lag 2 --followers 1 --start election --behaviour any";
+    lab.run_line(&format!(
+        "isrlab check isr --rule old.toml --profile kafka-4.4 {election}"
+    ))
+    .code(1)
+    .out_has("without records that the previous leader committed");
 }
 
 #[test]

@@ -90,10 +90,12 @@ fn a_version_that_does_not_promise_to_keep_healthy_followers_says_so() {
         "busy.toml",
         format!("{BUSY}compare = ['max-messages', 'post-4485']"),
     );
-    lab.run_line("isrlab replay busy.toml --set replica.lag.max.messages=5 --strict --no-files")
-        .code(0)
-        .out_has("Under max-messages, a ")
-        .out_has("That does not fail the run, because the property stays-in-isr is not promised");
+    lab.run_line(
+        "isrlab replay busy.toml --set replica.lag.max.messages=5 --seed 1 --strict --no-files",
+    )
+    .code(0)
+    .out_has("Under max-messages, a ")
+    .out_has("That does not fail the run, because the property stays-in-isr is not promised");
 }
 
 #[test]

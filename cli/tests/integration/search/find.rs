@@ -11,6 +11,8 @@ topic = [{ name = 't', replicas = [1] }]
 producer = [{ name = 'p', rate = '20/s', acks = 1, record.bytes = 500 }]
 ";
 const SIZE: &str = "--find producer.p.max.request.size=100..2000";
+/// A record of [`STEP`] needs a request of 561 bytes. A narrow range around that takes few runs.
+const NEAR_SIZE: &str = "--find producer.p.max.request.size=555..565";
 
 fn sweep(lab: &Lab, options: &str) -> Got {
     lab.write("s.toml", STEP);
@@ -61,7 +63,7 @@ fn without_a_condition_it_names_a_value_at_which_new_seeds_pass() {
     let lab = Lab::new();
     let expect = "expect = [{ that = 'few records', holds = 'records_offered <= 10' }]";
     lab.write("t.toml", format!("{STEP}{expect}"));
-    let line = "isrlab sweep t.toml --find producer.p.rate=0/s..100/s --no-files --format json";
+    let line = "isrlab sweep t.toml --find producer.p.rate=0/s..100/s --out out --format json";
     let results = lab.run_line(line).code(0).json();
     assert_eq!(results["verdict"], "Done.");
 
@@ -78,9 +80,8 @@ fn without_a_condition_it_names_a_value_at_which_new_seeds_pass() {
         "{threshold}"
     );
 
-    let got = lab.run_line("isrlab sweep t.toml --find producer.p.rate=0/s..100/s --out out");
-    let repeat = got
-        .out
+    let text = results["text"].as_str().unwrap();
+    let repeat = text
         .lines()
         .find_map(|line| line.trim().strip_prefix("repeat "));
     lab.run_line(repeat.unwrap().trim()).code(1);
@@ -171,7 +172,7 @@ fn the_table_and_the_curve_say_that_a_profile_ignores_a_key() {
     let options = "--where 'records_failed > 0' --vary broker.session.timeout.ms=6s,9s \
                    --profile kafka-2.8 --out out";
     let note = "kafka-2.8 ignores broker.session.timeout.ms";
-    sweep(&lab, &format!("{SIZE} {options}"))
+    sweep(&lab, &format!("{NEAR_SIZE} {options}"))
         .code(0)
         .out_has(note);
     assert!(lab.read("out/thresholds.svg").contains(note));
@@ -179,7 +180,8 @@ fn the_table_and_the_curve_say_that_a_profile_ignores_a_key() {
 
 #[test]
 fn a_varied_rate_keeps_its_unit() {
-    let options = format!("{SIZE} --where 'records_failed > 0' --vary producer.p.rate=10/s,20/s");
+    let options =
+        format!("{NEAR_SIZE} --where 'records_failed > 0' --vary producer.p.rate=10/s,20/s");
     sweep(&Lab::new(), &format!("{options} --no-files"))
         .code(0)
         .out_has("20/s");

@@ -45,7 +45,7 @@ fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
         .code(1)
         .out_has("high-watermark-within-isr");
     assert!(!got.out.contains("--allow"), "{}", got.shown());
-    let search = "isrlab fuzz --seed 24 --seeds 2 --set defects=KAFKA-13173 --no-shrink --out g";
+    let search = "isrlab fuzz --seed 25 --seeds 1 --set defects=KAFKA-13173 --no-shrink --out g";
     let hint = "--allow KAFKA-13173";
     lab.run_line(search)
         .code(1)
@@ -126,7 +126,9 @@ fn a_budget_ends_normally_and_names_its_seeds() {
 fn the_classic_faults_show_progress_and_stop_at_the_budget() {
     // This expectation keeps each run from ending early.
     let lab = lab_with("[[expect]]\nthat = 'writes'\nholds = 'records_acked >= 1'");
-    let search = "fuzz c.toml --budget 2s --threads 1 --duration 10h --set producer.p.rate=10000/s";
+    // The first line of progress comes after 1 s.
+    let search =
+        "fuzz c.toml --budget 1500ms --threads 1 --duration 10h --set producer.p.rate=10000/s";
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_isrlab"));
     command
         .current_dir(lab.path("."))

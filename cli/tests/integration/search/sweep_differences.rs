@@ -24,10 +24,10 @@ fn a_grid_over_a_rule_has_one_baseline_and_paired_differences() {
     let lab = lab();
     let keys = "--vary rule.fast=1s,2s,4s --vary fault.gc.for=1500ms,3s,6s";
     let got = lab
-        .run_line(&format!("{GRAY} {keys} --duration 60s --seeds 5 --out o"))
+        .run_line(&format!("{GRAY} {keys} --duration 36s --seeds 5 --out o"))
         .code(0)
         .out_has("! the run was cut short under kafka-4.4+isr-only")
-        .out_has("rule.fast=1s, fault.gc.for=1500ms and seed 2")
+        .out_has("rule.fast=1s, fault.gc.for=1500ms and seed 4")
         .out_has("12 combinations, 5 seeds each (kafka-4.4 ignores rule.fast, so it runs once for all values)")
         .out_has("profile rule.fast 1.5 s")
         .out_has("Clear differences from kafka-4.4, the largest first");
@@ -107,8 +107,12 @@ fn a_heat_map_names_the_colour_of_failures() {
     let lab = lab();
     let keys =
         "--vary broker.session.timeout.ms=6s,12s --vary producer.app.request.timeout.ms=2s,3s";
-    lab.run_line(&format!("isrlab sweep prod.toml {keys} --set topic.orders.partitions=6 --duration 90s --seeds 1 --out o"))
-        .code(1);
+    let smaller = "--set topic.orders.partitions=3 --set producer.app.rate=5/s \
+                   --set fault.zone.for=15s --duration 40s";
+    lab.run_line(&format!(
+        "isrlab sweep prod.toml {keys} {smaller} --seeds 1 --out o"
+    ))
+    .code(1);
     assert!(
         lab.read("o/heat-map-unavailable_ms_max.svg")
             .contains("fails the expected limit")

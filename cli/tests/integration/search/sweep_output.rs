@@ -45,7 +45,8 @@ fn without_plot_the_metrics_that_differ_are_shown() {
 fn the_metric_of_the_terminal_is_also_plotted() {
     let lab = Lab::new();
     let command = "isrlab sweep kafka-4485 --profile pre-4485 --vary link.follower.latency=2ms,5ms \
-                   --vary producer.p.rate=500/s,2000/s --duration 60s --seeds 1 --out o";
+                   --vary producer.p.rate=500/s,2000/s --set replica.lag.time.max.ms=2s \
+                   --duration 12s --seeds 1 --out o";
     lab.run_line(command)
         .out_has("ISR removals (isr_shrinks):")
         .err_has("to keep the distribution, change link.follower.latency.median");
@@ -117,11 +118,12 @@ fn one_key_gives_one_table_with_a_row_for_each_profile() {
 
 #[test]
 fn the_longest_wait_of_a_sweep_is_a_maximum() {
+    // Fewer than half of the seeds have the long wait, so neither a mean nor a median would show it.
     run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10 \
-         --set fault.zone.for=20s --duration 45s")
+         --set topic.orders.partitions=3 --set producer.app.rate=10/s --set fault.zone.for=20s --duration 45s")
         .code(1)
         .out_has("Each value is the maximum of 10 seeds.")
-        .out_has("5.25 s 15.11 s ✗ 2 of 10 failed");
+        .out_has("5.25 s 15.11 s ✗ 4 of 10 failed");
 }
 
 #[test]
