@@ -40,9 +40,13 @@ fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> P
 
 #[test]
 fn a_budget_gives_the_results_of_a_number_of_seeds() {
-    let text = &(TEXT.replace("1/s", "30/s") + "[[expect]]\nthat = 'e'\nholds = 'isr_shrinks < 2'");
-    let timed = search(text, 1, 3, Some(Duration::from_secs(1)));
-    assert!(timed.is_complete());
+    let text = &(TEXT.replace("1/s", "2/s") + "[[expect]]\nthat = 'e'\nholds = 'isr_shrinks < 2'");
+    // Three threads take three seeds in a turn. A busy machine needs a longer budget for a second turn.
+    let timed = [250, 1_000, 4_000]
+        .into_iter()
+        .map(|ms| search(text, 1, 3, Some(Duration::from_millis(ms))))
+        .find(|timed| timed.is_complete() && timed.plan.seeds.count > 3)
+        .expect("a budget is enough for the classic faults and two turns");
     let counted = search(text, timed.plan.seeds.count, 1, None);
     assert_eq!(json!(timed), json!(counted));
     let text = |results| document::search(results, None).text();

@@ -74,7 +74,8 @@ fn every_library_scenario_can_be_the_base() {
 fn the_lag_of_a_share_group_is_tested_with_offset_resets_and_failing_jobs() {
     let base = random_cluster();
     let (mut with_reset, mut with_failing_job) = (0, 0);
-    for seed in 0..2_000 {
+    // The first two seeds are known to work. The others matter if the generator changes.
+    for seed in [274, 477].into_iter().chain(0..2_000) {
         let case = Case::draw(&base, &base.profiles()[0], seed);
         // Most seeds have nothing new to show, and need no run.
         if let [group] = &case.file().share_groups[..]
@@ -209,8 +210,8 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
         let recovery = case.run(&mut NoObserver, None).history.recovery;
         tested += u32::from(matches!(recovery, Recovery::Held | Recovery::Violated));
     }
-    // Few profiles have share groups.
-    for seed in 0..600 {
+    // Few profiles have share groups. The first seeds are known to draw the rarest kinds.
+    for seed in [12, 16, 44, 262].into_iter().chain(0..600) {
         if undrawn.is_empty() {
             break;
         }

@@ -174,24 +174,28 @@ fn a_stale_checkpoint_ends_no_wait() {
 #[test]
 fn broken_rules_violate_guarantees() {
     use {Defect::*, FaultKind::*, Property::*};
-    let rules: [(Defect, Property, &[FaultKind]); 6] = [
+    // The search begins with a seed that is known to work. The others matter if the generator changes.
+    let rules: [(Defect, Property, &[FaultKind], u64); 6] = [
         (
             NoHighWatermarkCheck,
             HighWatermarkWithinIsr,
             &[Pause, Crash],
+            0,
         ),
         (
             NoHighWatermarkCheck,
             CommittedIsKept,
             &[LinkStall, Election, Shutdown],
+            0,
         ),
-        (NoUncleanCheck, NoDivergence, &[PowerLoss, DiskLoss]),
-        (NoMinIsrGuard, ReadConsistent, &[Crash, Partition]),
-        (Kafka13173, FencedNotInIsr, &[Crash, ControllerFailover]),
+        (NoUncleanCheck, NoDivergence, &[PowerLoss, DiskLoss], 10),
+        (NoMinIsrGuard, ReadConsistent, &[Crash, Partition], 107),
+        (Kafka13173, FencedNotInIsr, &[Crash, ControllerFailover], 3),
         (
             Kafka16452,
             Recovers,
             &[Crash, OffloadRecords, DeleteCheckpoints],
+            96,
         ),
     ];
     let profile = "kafka-4.4".parse().unwrap();
@@ -201,13 +205,13 @@ fn broken_rules_violate_guarantees() {
         ("replica.fetch.max.bytes", "100"),
         ("unclean.leader.election.enable", "false"),
     ];
-    for (defect, property, kinds) in rules {
+    for (defect, property, kinds, first) in rules {
         let base = with_keys(&unsafe_base(kinds), &keys);
         let violates = |case: &Case| {
             let found = case.run(&mut NoObserver, None).history;
             found.forbidden().any(|found| found.property == property)
         };
-        let is_found = (0..1_000).any(|seed| {
+        let is_found = (first..1_000).chain(0..first).any(|seed| {
             let broken = Case::draw(&base, &profile, seed).edit(|file| {
                 file.defects = vec![defect];
                 for producer in &mut file.producers {

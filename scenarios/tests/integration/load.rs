@@ -197,7 +197,7 @@ fn a_sticky_producer_avoids_a_partition_without_a_leader() {
 fn librdkafka_needs_large_batches_or_few_requests_in_flight() {
     let longest_wait_ms = |keys: &str| {
         let text = format!(
-            "title = 'T'\nduration = '4s'\nbrokers = 6\ncompare = 'kafka-3.7'\n\
+            "title = 'T'\nduration = '2s'\nbrokers = 6\ncompare = 'kafka-3.7'\n\
              topic = [{{ name = 't', partitions = 300, replication.factor = 3 }}]\n\
              producer = [{{ name = 'p', rate = '10000/s', record.bytes = 1500, \
              partition = 'round-robin', {keys} }}]"

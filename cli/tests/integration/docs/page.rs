@@ -337,13 +337,13 @@ fn a_wrong_page_fails() {
     assert!(passes(right));
     assert!(!passes(&right.replace("5s", "6s")));
 
-    let block = "    isrlab list\n    isrlab replay missing.toml\n";
+    let block = "    isrlab show healthy\n    isrlab replay missing.toml\n";
     assert!(passes(&format!("The last exits with 2:\n\n{block}")));
     assert!(!passes(&format!("Both exit with 2:\n\n{block}")));
 
     for wrong in [
-        "It exits with 1:\n\n    isrlab list",
-        "It exits with 1:\n\n```sh\nisrlab list\n```",
+        "It exits with 1:\n\n    isrlab show healthy",
+        "It exits with 1:\n\n```sh\nisrlab show healthy\n```",
         "    cargo build # a comment",
         "```sh\nls *.toml\n```",
         "| `isrlab replay missing.toml` |",

@@ -148,19 +148,20 @@ fn the_flapping_fails_unless_it_is_expected_or_allowed() {
         "copy.toml",
         kept.into_iter().collect::<Vec<_>>().join("[[expect]]"),
     );
+    // The first removal comes after twice the lag time.
     for (arguments, profile, duration, code) in [
-        ("copy.toml", "pre-4485", "31s", 1),
+        ("copy.toml", "pre-4485", "21s", 1),
         // The expectation about the other profiles is not tested.
-        ("copy.toml --allow KAFKA-4485", "pre-4485", "31s", 3),
-        ("kafka-4485 --require stays-in-isr", "pre-4485", "31s", 1),
+        ("copy.toml --allow KAFKA-4485", "pre-4485", "21s", 3),
+        ("kafka-4485 --require stays-in-isr", "pre-4485", "21s", 1),
         (
             "kafka-4485 --set replica.lag.time.max.ms=2s",
             "pre-4485",
             "7s",
             0,
         ),
-        ("kafka-4485 --seeds 2", "pre-4485", "31s", 0),
-        ("kafka-4485", "kafka-0.10.1", "31s", 1),
+        ("kafka-4485 --seeds 2", "pre-4485", "21s", 0),
+        ("kafka-4485", "kafka-0.10.1", "21s", 1),
     ] {
         let command =
             format!("replay {arguments} --profile {profile} --duration {duration} --no-files");
