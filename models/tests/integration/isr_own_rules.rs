@@ -286,6 +286,7 @@ fn a_rule_that_counts_replicas_gets_each_cluster_that_it_can_tell_apart() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn invariants_have_exact_bounds() {
     use Verdict::{Holds, NotTested, Violated};
     let established = "start=established behaviour=any";

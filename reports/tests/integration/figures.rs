@@ -640,6 +640,7 @@ fn the_utilisation_equals_its_table() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_dense_sweep_shows_its_violations_and_counts_what_it_omits() {
     let text = "title = 't'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 'a'\nreplicas = [1]\n\
         [[producer]]\nname = 'p'\narrivals = { kind = 'constant', rate = '1/s' }\n\

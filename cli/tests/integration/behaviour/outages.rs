@@ -43,6 +43,7 @@ fn seconds(results: &Value, metric: &str) -> f64 {
 
 /// An outage begins with the first send after its fault, which is up to 50 ms later.
 #[test]
+#[ignore = "slow: .ci/run"]
 fn an_outage_counts_whatever_causes_it() {
     for (name, duration, length_s) in [
         ("second-producer", "85s", 59.95..70.0),

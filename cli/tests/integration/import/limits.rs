@@ -89,6 +89,7 @@ fn lab_with_scenario() -> Lab {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn input_just_past_a_limit_is_refused() {
     let lab = lab_with_scenario();
     for row in REFUSED.trim().lines() {

@@ -140,6 +140,7 @@ fn the_server_listens_on_ipv6_if_the_machine_has_it() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_server_survives_oversized_and_unfinished_requests() {
     let lab = Lab::new();
     let server = Server::start(&lab);

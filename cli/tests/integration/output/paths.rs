@@ -21,6 +21,7 @@ fn lab() -> Lab {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn only_force_replaces_a_file_that_isrlab_did_not_write() {
     for (command, file, code) in [
         ("replay s.toml --no-files --junit x", "x", 0),

@@ -358,6 +358,7 @@ fn a_harm_that_needs_a_second_epoch_is_a_stated_limit() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn two_slow_followers_can_take_turns_to_block_a_commit() {
     let lab = lab();
     lab.write(

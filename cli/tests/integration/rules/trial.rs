@@ -8,57 +8,42 @@ const TRIAL: &str = "isrlab sweep rule-trial --strict --no-files";
 const SMALL: &str = "--start established --followers 1";
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn each_harmful_rule_fails_in_its_situation() {
     let lab = lab();
     lab.write("idle.toml", "joins = 'base && offset > previous_offset'");
-    // Each run ends soon after its harm shows. With --profile, Kafka's own rule does not run beside the harmful one.
-    for (rule, duration_s, harm) in [
-        ("caught-up-join", 125, "✗ commits resume under a throttle"),
-        (
-            "complete-reads.toml",
-            125,
-            "✗ commits resume under a throttle",
-        ),
+    for (rule, harm) in [
+        ("caught-up-join", "✗ commits resume under a throttle"),
+        ("complete-reads.toml", "✗ commits resume under a throttle"),
         (
             "exact-read.toml",
-            156,
             "✗ the ISR is full after a rolling restart",
         ),
         (
             "exact-probation.toml",
-            101,
             "✗ a follower rejoins after it has refilled its disk",
         ),
         (
             "exact-caught-up.toml",
-            40,
             "✗ a healthy follower stays in the ISR",
         ),
-        ("idle.toml", 156, "✗ the ISR of an idle partition is full"),
-        (
-            "hybrid",
-            100,
-            "✗ writes continue when a follower dies again",
-        ),
+        ("idle.toml", "✗ the ISR of an idle partition is full"),
+        ("hybrid", "✗ writes continue when a follower dies again"),
         (
             "must-advance.toml",
-            100,
             "✗ commits resume while another topic uses up the throttle",
         ),
-        ("old-base.toml", 30, "✗ a healthy follower stays in the ISR"),
+        ("old-base.toml", "✗ a healthy follower stays in the ISR"),
         (
             "slow-spare.toml",
-            100,
             "✗ writes continue while a follower stays slow",
         ),
         (
             "gives-up.toml",
-            350,
             "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
         ),
     ] {
-        let options = format!("--profile kafka-4.4 --duration {duration_s}s --seeds 1 --verbose");
-        lab.run_line(&format!("{TRIAL} --rule {rule} {options}"))
+        lab.run_line(&format!("{TRIAL} --rule {rule} --seeds 1 --verbose"))
             .code(1)
             .out_has(harm);
     }

@@ -115,6 +115,7 @@ mirror = [{ name = 'm', source = 'east', target = 'west', poll.interval = '1s', 
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_budget_ends_normally_and_names_its_seeds() {
     let lab = lab_with("[fuzz]\nkinds = \"pause\"\n");
     lab.run_line("isrlab fuzz c.toml --budget 700ms --threads 1 --seed 3 --no-files --verbose")
@@ -123,12 +124,11 @@ fn a_budget_ends_normally_and_names_its_seeds() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_classic_faults_show_progress_and_stop_at_the_budget() {
     // This expectation keeps each run from ending early.
     let lab = lab_with("[[expect]]\nthat = 'writes'\nholds = 'records_acked >= 1'");
-    // The first line of progress comes after 1 s.
-    let search =
-        "fuzz c.toml --budget 1500ms --threads 1 --duration 10h --set producer.p.rate=10000/s";
+    let search = "fuzz c.toml --budget 2s --threads 1 --duration 10h --set producer.p.rate=10000/s";
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_isrlab"));
     command
         .current_dir(lab.path("."))

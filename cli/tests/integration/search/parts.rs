@@ -102,6 +102,7 @@ fn assert_continues(lab: &Lab, line: &str, runs_saved: usize, (whole, wanted): &
 
 #[test]
 #[cfg(unix)]
+#[ignore = "slow: .ci/run"]
 fn replays_and_sweeps_continue_after_a_signal() {
     // `damaged_parts_are_done_again` kills a replay, and `a_part_with_a_changed_digit_is_done_again` a sweep.
     for line in [REPLAY, SWEEP, FIND] {

@@ -123,6 +123,7 @@ fn ten_faults_become_five_with_a_story() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_other_bugs_of_kafka_4_4_keep_their_cause() {
     for text in [
         include_str!("../../../../scenarios/tests/cases/verdicts/forgotten-proposal.toml"),

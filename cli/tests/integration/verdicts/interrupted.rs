@@ -95,6 +95,7 @@ mod unix {
     }
 
     #[test]
+    #[ignore = "slow: .ci/run"]
     fn an_interrupt_keeps_the_findings_and_the_minimised_examples() {
         let lab = Lab::new();
         let args = "fuzz --profile kafka-0.10.2 --seeds 4 --threads 1 --out out";

@@ -33,6 +33,7 @@ fn with_faults(faults: &str, options: &str) -> Got {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn each_slip_names_its_part_and_the_line_that_allows_it() {
     for (file, entry, name) in [
         (

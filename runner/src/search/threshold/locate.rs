@@ -369,18 +369,21 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: .ci/run"]
     fn intervals_cover_steep_thresholds() {
         assert_coverage("steep logistic", |x| logistic(x / 0.02));
         assert_coverage("falling ramp", |x| 0.5 - x / 0.15);
     }
 
     #[test]
+    #[ignore = "slow: .ci/run"]
     fn intervals_cover_a_skewed_threshold() {
         // The first of many rare events, like the onset of flapping.
         assert_coverage("steep Gumbel", |x| 1.0 - libm::exp2(-libm::exp(x / 0.06)));
     }
 
     #[test]
+    #[ignore = "slow: .ci/run"]
     fn intervals_cover_a_shallow_threshold() {
         assert_coverage("shallow logistic", |x| logistic(x / 0.3));
     }
