@@ -570,6 +570,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: .ci/run"]
     fn refusals_and_losses_lead_back_to_a_fault() {
         let mut runs = std::collections::BTreeMap::new();
         for (name, profile, summary, reason) in [

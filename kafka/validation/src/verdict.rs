@@ -622,6 +622,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: .ci/run"]
     fn only_observed_limits_on_harm_fail() {
         for (holds, codes) in [
             ("isr_flaps == 2", [0, 0]),

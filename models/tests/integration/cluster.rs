@@ -101,6 +101,7 @@ fn a_search_without_faults_tests_no_recovery() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn only_a_default_search_stops_at_its_known_bug() {
     // The limit keeps the other searches short.
     let search = |options| results(&format!("cluster --max-states 60 {options}"));

@@ -101,6 +101,7 @@ fn compare_printed_with_built_in(is_wanted: fn(&Setting) -> bool) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn each_printed_rule_has_the_built_in_bounds_with_one_follower() {
     compare_printed_with_built_in(|setting| setting.hidden == 0 && !setting.restarts);
 }

@@ -93,6 +93,7 @@ fn column_names_are_unique_and_described() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_limit_of_the_log_is_reported_and_cuts_no_changes_from_the_tables() {
     // The logs of several profiles divide the limit. Five get the smallest share.
     let profiles = [

@@ -39,6 +39,7 @@ fn search(text: &str, count: u64, threads: usize, budget: Option<Duration>) -> P
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_budget_gives_the_results_of_a_number_of_seeds() {
     let text = &(TEXT.replace("1/s", "2/s") + "[[expect]]\nthat = 'e'\nholds = 'isr_shrinks < 2'");
     // Three threads take three seeds in a turn. A busy machine needs a longer budget for a second turn.

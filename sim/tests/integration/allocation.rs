@@ -150,6 +150,7 @@ fn constant_latencies() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn random_latencies_service_times_and_arrivals() {
     let mut spec = busy("post-4485", Acks::All);
     spec.links.producer.request_latency = jitter(500, 1_500);
@@ -287,6 +288,7 @@ fn records_that_wait_at_a_constant_rate_take_no_memory() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn long_series_of_failed_or_uncommitted_records_take_bounded_memory() {
     for acks in [Acks::All, Acks::Leader] {
         let mut spec = busy("kafka-3.9", acks);

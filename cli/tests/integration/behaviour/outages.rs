@@ -319,6 +319,7 @@ fn a_mirror_does_not_test_a_limit_on_the_waits_of_applications() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_share_group_that_rereads_is_cut_short_only_if_it_is_too_slow() {
     let scenario = |pace: &str| {
         format!(

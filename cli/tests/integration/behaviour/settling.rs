@@ -146,6 +146,7 @@ fn records_that_outlast_the_limit_cut_a_run_short() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_limit_that_a_longer_run_breaks_does_not_pass() {
     for (file, reason, longer) in [
         (
@@ -240,6 +241,7 @@ fn a_consumer_that_is_behind_when_the_load_ends_is_a_warning() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
     let lab = Lab::new();
     let cluster = text_of("no-expectation").replace("50/s", "15/s");

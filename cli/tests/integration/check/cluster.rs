@@ -90,6 +90,7 @@ fn says(lab: &Lab, line: &str, code: i32, parts: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn an_allowed_loss_is_reported_and_fails_only_with_strict() {
     let lab = Lab::new();
     let line = "check cluster --profile kafka-3.9 --fixed new-disk-not-elected --shutdowns 1 --disk-losses 1";

@@ -53,6 +53,7 @@ fn any_selection_fails_on_a_known_violation() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_known_violation_fails_only_if_it_is_named() {
     let cases = [
         (

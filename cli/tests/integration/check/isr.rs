@@ -301,6 +301,7 @@ fn only_a_rule_that_counts_no_replicas_is_advised_to_use_one_follower() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_saved_run_is_the_first_violation_that_the_simulator_can_replay() {
     let lab = Lab::new();
     lab.write(
@@ -373,6 +374,7 @@ fn only_a_rule_that_reads_the_minimum_may_stop_commits_below_it() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_version_has_its_own_rule_and_lag_time() {
     let lab = Lab::new();
     let line = format!(
@@ -404,6 +406,7 @@ fn a_version_has_its_own_rule_and_lag_time() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_comparison_with_one_value_is_not_tested() {
     let lab = Lab::new();
     let line = format!("{PATIENT} --followers 1 --lag 2 --rule");

@@ -383,6 +383,7 @@ fn the_command_line_refuses_unknown_names_and_values() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow: .ci/run"]
 fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
     for threads in [1, 2] {
         let (code, out, _) = run(&format!(

@@ -62,6 +62,7 @@ fn each_case_of_chance_names_its_setting_or_none() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_failure_without_a_cause_has_the_share_and_the_spread_of_its_seeds() {
     let lab = lab();
     let command = "replay marginal-crash-50.toml --seed 3 --no-files";

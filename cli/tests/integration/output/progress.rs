@@ -14,6 +14,7 @@ fn isrlab(arguments: &[&str]) -> (i32, String) {
 
 /// `logs -` waits for its input, so the test decides how long the command takes.
 #[test]
+#[ignore = "slow: .ci/run"]
 fn work_of_unknown_size_is_named_while_it_lasts() {
     use std::io::{BufRead, BufReader};
     use std::process::Stdio;

@@ -24,6 +24,7 @@ fn small_results() -> Lab {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn each_kind_of_command_is_repeated_without_its_files() {
     let scenario = "title = 't'\nduration = '3s'\nbrokers = 3\n\
         topic = [{ name = 'a', replication.factor = 3 }]\n\

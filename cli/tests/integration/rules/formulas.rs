@@ -335,6 +335,7 @@ fn a_part_that_a_deletion_has_tested_is_not_called_untested() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_part_is_untested_only_if_other_inputs_would_change_it() {
     for (text, code) in [
         ("max(LAG, 0)", 0),

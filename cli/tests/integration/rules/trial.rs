@@ -50,6 +50,7 @@ fn each_harmful_rule_fails_in_its_situation() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_expectations_apply_with_another_profile_and_with_parameters() {
     let lab = lab();
     let line = format!("{TRIAL} --rule probation.toml --profile kafka-3.9 --seeds 1");

@@ -59,6 +59,7 @@ fn a_step_lies_between_two_values_of_the_key() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn without_a_condition_it_names_a_value_at_which_new_seeds_pass() {
     let lab = Lab::new();
     let expect = "expect = [{ that = 'few records', holds = 'records_offered <= 10' }]";

@@ -468,6 +468,7 @@ fn the_header_names_a_few_profiles() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_failed_expectation_is_a_finding_and_is_shrunk() {
     let lab =
         lab_with("[[expect]]\nthat = \"the ISR never shrinks\"\nholds = \"isr_shrinks == 0\"\n");

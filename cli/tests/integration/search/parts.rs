@@ -195,6 +195,7 @@ fn runs_with_missing_cut_or_changed_rows_are_done_again() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_changed_scenario_needs_force_only_in_a_chosen_unfinished_folder() {
     let (lab, line) = (lab(), "replay s.toml --seeds 20");
     let chosen = &format!("{line} --out out");

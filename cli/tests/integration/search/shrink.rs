@@ -137,6 +137,7 @@ fn the_other_bugs_of_kafka_4_4_keep_their_cause() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn the_result_is_plain_and_always_the_same() {
     let result = shrunk(NOISY);
     let (file, text) = (result.scenario.file(), result.scenario.source_text());
@@ -215,6 +216,7 @@ expect = [{ that = "waits are short", holds = "produce_wait_ms_max <= 15s" }]
 "#;
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_failed_expectation_keeps_its_question_and_only_the_failed_clause() {
     let limit = "produce_wait_ms_max <= 15s";
     let result = shrunk(&WAITS.replace(limit, &format!("records_delayed >= 1 && {limit}")));

@@ -405,6 +405,7 @@ fn an_expected_risk_does_not_excuse_the_loss() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
 fn a_search_tells_expectations_with_one_sentence_apart() {
     run("fuzz same-sentence-holds.toml --seeds 1 --strict").code(0);
 
