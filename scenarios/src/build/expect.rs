@@ -381,11 +381,12 @@ impl CheckBuilder<'_> {
                 let help = is_producer.then(|| format!("did you mean \"producer {name}\"?"));
                 with_help(self.topic(name), help)?
             }
-            _ => {
+            ref words => {
                 let accepted = "\"producer NAME\", \"topic NAME\" or \"formula NAME\"; other subjects need `at`";
-                return self
-                    .at
-                    .refuse("of", format!("is \"{}\"", excerpt(of)), accepted);
+                let message = format!("is \"{}\"", excerpt(of));
+                let help = (words.first() == Some(&"consumer"))
+                    .then(|| "a metric of consumers covers all of them, so remove `of`".to_owned());
+                return with_help(self.at.refuse("of", message, accepted), help);
             }
         };
 

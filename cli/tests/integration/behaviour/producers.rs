@@ -111,6 +111,11 @@ fn wrong_subjects_are_refused() {
             "isr_shrinks == 0",
             "a metric of the whole cluster",
         ),
+        (
+            "consumer c",
+            "consumer_gap_ms_max <= 1s",
+            "covers all of them, so remove `of`",
+        ),
     ] {
         expect(of, holds).code(2).err_has(message);
     }
