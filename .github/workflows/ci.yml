@@ -38,6 +38,10 @@ jobs:
         run: rustup toolchain install
       - run: cargo run -- replay kafka-4485
       - run: cargo test --workspace
+      - name: The slow tests of signals, files and sockets
+        run: >-
+          cargo test --workspace --test integration -- --ignored only_force_replaces_a_file each_kind_of_command_is_repeated
+          work_of_unknown_size the_server_survives replays_and_sweeps_continue a_changed_scenario_needs_force an_interrupt_keeps
 
   minimum-rust:
     runs-on: ubuntu-latest
