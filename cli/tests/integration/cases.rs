@@ -18,6 +18,18 @@ pub(crate) fn case(name: &str) -> PathBuf {
     found.expect(name).clone()
 }
 
+/// Returns the text of a case.
+pub(crate) fn text_of(name: &str) -> String {
+    std::fs::read_to_string(case(name)).unwrap()
+}
+
+/// Returns a folder with only this case.
+pub(crate) fn lab_with(name: &str) -> Lab {
+    let lab = Lab::new();
+    lab.write(&format!("{name}.toml"), text_of(name));
+    lab
+}
+
 /// Returns a folder with the files of all subjects.
 pub(crate) fn lab() -> Lab {
     Lab::with_files_of(FOLDER)

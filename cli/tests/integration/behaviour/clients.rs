@@ -1,7 +1,6 @@
 //! Producers: their versions, retries, connections and duplicates.
 
-use super::one_seed::run;
-use crate::cases::run_in;
+use super::one_seed::{run, run_in};
 use crate::common::{Lab, SMALL};
 
 #[test]

@@ -1,8 +1,8 @@
 //! Leader changes: their outages, their losses and the recovery.
 
+use super::lab_with_small_zones;
 use super::one_seed::{run, run_in};
-use super::{lab_with, lab_with_small_zones, text_of};
-use crate::cases::{self, lab};
+use crate::cases::{self, lab, lab_with, text_of};
 use crate::common::Lab;
 
 const LAST_REPLICA_LOSES_ITS_DISK: &str = r#"

@@ -1,7 +1,8 @@
 //! Followers that leave the ISR, and commits that wait for them.
 
+use super::lab_with_small_zones;
 use super::one_seed::{metric, run, run_in};
-use super::{lab_with, lab_with_small_zones, text_of};
+use crate::cases::{lab_with, text_of};
 use crate::common::{Lab, unwrapped};
 
 /// Returns a scenario in which commits stall from 21 s to 51 s.

@@ -1,8 +1,8 @@
 //! Lags come from the logs, whoever fetches and however often the run is sampled.
 
-use super::lab_with;
 use super::one_seed::{metrics, run, run_in};
 use crate::cases;
+use crate::cases::lab_with;
 use crate::common::Lab;
 
 fn metric(arguments: &str, name: &str) -> f64 {

@@ -13,20 +13,8 @@ mod settling;
 mod timers;
 mod timestamps;
 
-use crate::cases::case;
+use crate::cases::text_of;
 use crate::common::Lab;
-
-/// Returns the text of a case.
-fn text_of(name: &str) -> String {
-    std::fs::read_to_string(case(name)).unwrap()
-}
-
-/// Returns a folder with only this case.
-fn lab_with(name: &str) -> Lab {
-    let lab = Lab::new();
-    lab.write(&format!("{name}.toml"), text_of(name));
-    lab
-}
 
 /// Returns a folder with a case about the loss of a zone, cut down to one partition for each broker.
 ///

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::text_of;
+use crate::cases::text_of;
 use crate::common::{Got, Lab, total, unwrapped};
 
 /// A harmless fault that the first burst meets. With the missed fault allowed, only the missed period leaves a limit untested.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::one_seed::{metric, run, run_in};
-use super::text_of;
 use crate::cases;
+use crate::cases::text_of;
 use crate::common::Lab;
 
 const CUT_SHORT: &str = "the run was cut short";

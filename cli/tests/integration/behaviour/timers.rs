@@ -7,7 +7,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Change, Event, Interest, Observer, RecordEvent};
 use isrlab_sim::{RunOptions, Simulation};
 
-use super::lab_with;
+use crate::cases::lab_with;
 use crate::common::Lab;
 
 /// Returns the lowest and the highest value of a metric in a replay of a case that exits with `code`.

@@ -1,7 +1,7 @@
 //! Limits on the timestamps of records.
 
 use super::one_seed::run_in;
-use super::text_of;
+use crate::cases::text_of;
 use crate::common::Lab;
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tables, figures and sentences agree with runs that settle and with timers that move.
 
-use crate::cases::{case, metrics, run_in};
+use crate::cases::{metrics, run_in, text_of};
 use crate::common::Lab;
 
 /// Broker 1 is down from 10 s to 70 s. Broker 2, which then leads pay-0, loses power at 30 s.
@@ -9,8 +9,7 @@ const CASE: &str = "second-broker-dies.toml";
 /// Returns a folder with [`CASE`]. Its topic `clicks` needs little load here.
 fn lab() -> Lab {
     let lab = Lab::new();
-    let text = std::fs::read_to_string(case("second-broker-dies")).unwrap();
-    lab.write(CASE, text.replace("50/s", "5/s"));
+    lab.write(CASE, text_of("second-broker-dies").replace("50/s", "5/s"));
     lab
 }
 

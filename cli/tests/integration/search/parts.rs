@@ -8,9 +8,9 @@ use crate::common::{Got, Lab, SMALL};
 
 const REPLAY: &str = "replay s.toml --seeds 10 --profile pre-4485 --profile kafka-4.4 --out out";
 const SWEEP: &str = "sweep s.toml --seeds 20 --vary link.follower.latency=1ms,9ms --out out";
-/// The largest record that fits in a request is a little below 1 MiB.
+/// Under `post-4485`, the largest record that a broker accepts has 1,000,012 bytes.
 #[cfg(unix)]
-const FIND: &str = "sweep s.toml --find producer.p.record.bytes=1048400..1048600 --where records_failed>0 --out out";
+const FIND: &str = "sweep s.toml --find producer.p.record.bytes=999900..1000100 --where records_failed>0 --out out";
 /// Each profile has two batches.
 #[cfg(unix)]
 const FUZZ: &str = "fuzz f.toml --seeds 200 --no-shrink --out out";

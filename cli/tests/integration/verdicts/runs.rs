@@ -1,16 +1,9 @@
 //! The exit code and the verdict of a run: what passes, what fails and what is incomplete.
 
-use crate::cases::{case, metric, run, run_in};
+use crate::cases::{case, lab_with, metric, run, run_in, text_of};
 use crate::common::{Lab, unwrapped};
 
 const LOSS_FAILS: &str = "✗ acknowledged records were lost (committed-is-kept)";
-
-/// Returns a folder with only this case.
-fn lab_with(name: &str) -> Lab {
-    let lab = Lab::new();
-    std::fs::copy(case(name), lab.path(&format!("{name}.toml"))).unwrap();
-    lab
-}
 
 /// File, exit code, and parts of the output.
 const CASES: [(&str, i32, &[&str]); 20] = [
@@ -174,7 +167,7 @@ fn every_case_has_its_verdict() {
 #[test]
 fn a_violation_must_be_expected_by_name_and_must_then_happen() {
     let lab = Lab::new();
-    let text = std::fs::read_to_string(case("removed-replica-is-elected")).unwrap();
+    let text = text_of("removed-replica-is-elected");
     let run = |expectation: &str, options: &str| {
         lab.write(
             "s.toml",
