@@ -40,7 +40,7 @@ fn each_harmful_rule_fails_in_its_situation() {
         ),
         (
             "gives-up.toml",
-            "✗ an ISR member was below the high watermark (high-watermark-within-isr)",
+            "✗ under kafka-4.4+gives-up, an ISR member was below the high watermark (high-watermark-within-isr)",
         ),
     ] {
         lab.run_line(&format!("{TRIAL} --rule {rule} --seeds 1 --verbose"))
