@@ -24,10 +24,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
         drop(error.to_string());
     }
 
-    let load = InputFile {
-        name: "load.csv".into(),
-        text: text.into(),
-    };
+    let load = InputFile::new("load.csv".into(), text.into());
     if let Err(error) = Scenario::from_layers(&[Layer::scenario("t", RECORDED)], vec![load], &[]) {
         drop(error.to_string());
     }
