@@ -104,7 +104,24 @@ fn burst() -> impl Strategy<Value = Case> {
     })
 }
 
-/// Faults that end sessions, replace leaders and cut connections. The load ends 90 s before the run.
+/// Delays each restart by the longest network partition, which can deliver a heartbeat after its broker has died.
+///
+/// That renews the broker's ZooKeeper session, and a broker that starts within its old session stays down.
+fn outlast_late_heartbeats(file: &mut ScenarioFile) {
+    let is_partition = |fault: &&Fault| fault.kind == FaultKind::Partition;
+    let partitions = file.faults.iter().filter(is_partition);
+    let lengths = partitions.filter_map(|fault| Some(fault.length?.0));
+    let delay = lengths.max().unwrap_or_default();
+
+    for fault in &mut file.faults {
+        if let Some(restart_after) = &mut fault.restart_after {
+            restart_after.0 += delay;
+        }
+    }
+    file.duration.0 += delay;
+}
+
+/// Faults that end sessions, replace leaders and cut connections. The load ends at least 90 s before the run.
 fn failures() -> impl Strategy<Value = Case> {
     use FaultKind::*;
     let kinds = [
@@ -138,6 +155,9 @@ fn failures() -> impl Strategy<Value = Case> {
                 producer.settings.set("buffer.memory", None::<u64>);
                 producer.records_per_request = None;
                 stop_arrivals(producer, file.duration.0);
+            }
+            if case.spec().profile.controller.has_zookeeper() {
+                outlast_late_heartbeats(file);
             }
             // Other faults can delay a controlled shutdown, and so the restart.
             file.duration.0 += SimDuration::from_secs(90);
