@@ -116,6 +116,10 @@ fn outlast_late_heartbeats(file: &mut ScenarioFile) {
     for fault in &mut file.faults {
         if let Some(restart_after) = &mut fault.restart_after {
             restart_after.0 += delay;
+            // A fault must end before it repeats.
+            if let Some(every) = &mut fault.every {
+                every.0 += delay;
+            }
         }
     }
     file.duration.0 += delay;
