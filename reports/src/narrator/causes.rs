@@ -21,7 +21,7 @@ use isrlab_sim::event::{
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect, Stop};
 use isrlab_sim::summary::RunSummary;
 
-use super::kafka_errors::explain_produce_error;
+use super::kafka_errors::{can_follow_from_outage, explain_produce_error};
 use crate::human::{capitalized, count, counted, duration, ms, time};
 use crate::run_log::{
     BrokerEvent, ErrorBurst, Impact, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader,
@@ -644,8 +644,7 @@ impl<'a> Causes<'a> {
         let is_under_min = has_error(ProduceError::NotEnoughReplicas);
 
         let is_disconnected = burst.error == Some("NETWORK_EXCEPTION");
-        // An outage alone leaves no gap in a producer's sequence, and the run does not show what did.
-        if burst.error == Some("OUT_OF_ORDER_SEQUENCE_NUMBER") {
+        if !burst.error.is_none_or(can_follow_from_outage) {
             return because(explain_produce_error(burst.error), Vec::new());
         }
 

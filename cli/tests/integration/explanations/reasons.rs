@@ -108,6 +108,33 @@ fn the_step_of_an_outage_without_an_obstacle_names_its_fault() {
 }
 
 #[test]
+fn a_crash_is_no_cause_of_a_refused_size() {
+    for (record, error, cause) in [
+        (
+            "record.bytes = '2MB'",
+            "RecordTooLargeException",
+            "A record is larger than its producer accepts.",
+        ),
+        (
+            "record.bytes = 5000",
+            "MESSAGE_TOO_LARGE",
+            "The batch exceeds max.message.bytes.",
+        ),
+    ] {
+        let steps = steps(&format!(
+            "title = 't'\nduration = '20s'\nbrokers = 3
+            topic = [{{ name = 't', replicas = [1, 2, 3], max.message.bytes = 2000 }}]
+            producer = [{{ name = 'p', rate = '1/s' }}, {{ name = 'large', {record}, arrivals = {{ kind = 'recorded', times = ['5s'] }} }}]
+            fault = [{{ name = 'f', kind = 'crash', broker = 3, at = '2s' }}]"
+        ));
+        let refusal = steps
+            .iter()
+            .find(|step| step["summary"].to_string().contains(error));
+        assert_eq!(refusal.unwrap()["causes"], json!([cause]));
+    }
+}
+
+#[test]
 fn the_step_of_each_election_has_the_time_and_the_old_leader_of_its_event() {
     let lab = lab();
     // Elections need no load, and a failed expectation would be repeated by experiments.
