@@ -2,6 +2,7 @@
 //!
 //! A failed property test prints a scenario file, which `isrlab replay`, `isrlab trace` and `isrlab shrink` can run.
 
+mod budget;
 mod common;
 mod determinism;
 mod early_end;
