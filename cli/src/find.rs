@@ -17,7 +17,7 @@ pub(crate) struct FindArgs {
     /// producer.p.arrivals.rate=5/s..5000/s. With --vary, it finds one for each combination
     #[arg(long, value_name = "KEY=LOW..HIGH", conflicts_with_all = ["seeds", "plot"])]
     find: Option<String>,
-    /// The condition for --find, written like an expectation: 'isr_shrinks > 0' [default: the run fails]
+    /// The condition for --find, written like an expectation: "isr_shrinks > 0" [default: the run fails]
     #[arg(long = "where", value_name = "CONDITION", requires = "find")]
     condition: Option<String>,
 }

@@ -28,7 +28,7 @@ pub(crate) struct ScenarioArgs {
     pub seed: Option<u64>,
     /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. The rule runs on top
     /// of each --profile. If one names a rule, as in kafka-4.4+NAME, the others run without it. This option
-    /// also takes your own formula for a lag: a file, or an expression such as 'end_offset - lro - 1'
+    /// also takes your own formula for a lag: a file, or an expression such as "end_offset - lro - 1"
     #[arg(long, value_name = "RULE")]
     pub rule: Vec<String>,
     /// Also check the invariants in this file, which may be a scenario; repeatable

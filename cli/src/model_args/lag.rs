@@ -31,7 +31,7 @@ Maximum deliveries of a record (group.share.delivery.count.limit). Without it, `
 pub struct MirrorLagArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',', help = with_names(MIRROR_PROFILE, &mirror_profiles()))]
     profile: Vec<String>,
-    /// Check your own formula, such as 'end_offset - lro - 1'; repeatable
+    /// Check your own formula, such as "end_offset - lro - 1"; repeatable
     #[arg(long, value_name = "FILE|EXPRESSION")]
     rule: Vec<String>,
     #[arg(long, value_name = "KEY=VALUE", help = SET)]
@@ -68,7 +68,7 @@ impl MirrorLagArgs {
 pub struct ShareLagArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',', help = with_names(SHARE_PROFILE, &share_profiles()))]
     profile: Vec<String>,
-    /// Check your own formula, such as 'end_offset - start_offset'; repeatable
+    /// Check your own formula, such as "end_offset - start_offset"; repeatable
     #[arg(long, value_name = "FILE|EXPRESSION")]
     rule: Vec<String>,
     #[arg(long, value_name = "KEY=VALUE", help = SET)]

@@ -10,7 +10,7 @@ use crate::common::Lab;
 
 /// The command of `docs/findings/isr.md`.
 pub(super) const COMMAND: &str = "isrlab sweep flapping-map --profile pre-4485 \
-                                  --find producer.p.arrivals.rate=50/s..3000/s --where 'isr_shrinks > 0'";
+                                  --find producer.p.arrivals.rate=50/s..3000/s --where \"isr_shrinks > 0\"";
 
 /// Returns the requests per second at which half of the runs of `flapping-map` remove a follower.
 ///

@@ -5,6 +5,7 @@
 //!   with 0, unless the last line of prose before its block gives another code. "exits with N"
 //!   applies to the last command of the block, and "exit with N" to all of its commands.
 //! - Every line of such a block can be pasted into bash and zsh, so it has no comment and no glob.
+//! - A command has no single quotes, which Windows cmd does not know.
 //! - A `text` block shows whole paragraphs of the previous command's output, and
 //!   `SNAPSHOTS=overwrite` updates them. A block after an HTML comment belongs to another test.
 
@@ -47,7 +48,7 @@ impl Command {
         // A condition in quotes has that sign too.
         let redirection = code
             .rsplit_once(" > ")
-            .filter(|(_, file)| !file.contains('\''));
+            .filter(|(_, file)| !file.contains('"'));
         let (line, file) = redirection.unwrap_or((code.as_str(), ""));
         let arguments = line.strip_prefix("isrlab ")?;
         let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
@@ -291,6 +292,11 @@ pub(crate) fn parse_commands(texts: &[String]) -> usize {
     for step in texts.iter().flat_map(|text| steps(text)) {
         match step {
             PageItem::Command(command) => {
+                assert!(
+                    !command.line.contains('\''),
+                    "single quotes in: {}",
+                    command.line
+                );
                 lines.insert(command.line);
             }
             PageItem::ShellLine(line) => assert_can_be_pasted(&line),
@@ -346,6 +352,7 @@ fn a_wrong_page_fails() {
         "It exits with 1:\n\n```sh\nisrlab show healthy\n```",
         "    cargo build # a comment",
         "```sh\nls *.toml\n```",
+        "    isrlab show 'healthy'",
         "| `isrlab replay missing.toml` |",
         "Try `isrlab play --no-such-option`.",
         "```sh\nisrlab play \\\n  --seed many\n```",
