@@ -16,6 +16,8 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use clap::Parser;
+use isrlab_runner::Plan;
+use isrlab_scenarios::{OutsideFiles, Scenario};
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 use libtest_mimic::{Arguments, Conclusion, Failed, Trial};
@@ -204,7 +206,14 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     let path = entry.path.to_str().unwrap();
     // The table pins one run, so no further seeds are tried.
     let command = ["replay", path, "--no-files", "--seeds=1"];
-    let strict = Lab::new().run(&[&command[..], &["--format=json", "--strict"]].concat());
+    // For an unchanged file, --strict does no more than make it a test.
+    let needs_strict = entry.group == "library" || !is_test(path);
+    let options: &[&str] = if needs_strict {
+        &["--format=json", "--strict"]
+    } else {
+        &["--format=json"]
+    };
+    let strict = Lab::new().run(&[&command[..], options].concat());
 
     // Overwriting the table must not accept the failures below. Only the cases about verdicts may fail or be refused.
     let is_about_verdicts = entry.path.parent().unwrap().ends_with("verdicts");
@@ -230,9 +239,10 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     let checks = results["checks"].as_array().unwrap();
 
     // --strict only demands more, so most scenarios need no second replay.
-    let code = match strict.code {
-        0 => 0,
-        _ => Lab::new().run(&command).code,
+    let code = if needs_strict && strict.code != 0 {
+        Lab::new().run(&command).code
+    } else {
+        strict.code
     };
     if entry.group == "library" {
         no_harm_is_uncovered(checks)?;
@@ -249,6 +259,12 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     ];
     let row = |cell| [start.clone(), columns(&results, cell)].concat();
     Ok(cells.iter().map(row).collect())
+}
+
+/// Whether a replay of this file is a test without any option.
+fn is_test(path: &str) -> bool {
+    Scenario::from_path(path, OutsideFiles::Refuse)
+        .is_ok_and(|scenario| Plan::replay(scenario, path).strictness().is_test())
 }
 
 /// Fails on a warning about harm. A library scenario states its trouble as an expectation, or users learn to ignore `!`.
