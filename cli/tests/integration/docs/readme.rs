@@ -359,6 +359,12 @@ fn the_guides_to_searches_and_formulas_work() {
 }
 
 #[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_page_on_eligible_leader_replicas_works() {
+    PageRunner::new(&[]).follow("docs/findings/kip-966.md");
+}
+
+#[test]
 #[ignore = "slow: .ci/run"]
 fn the_guide_to_your_own_rule_works() {
     let mut runner = PageRunner::new(&[]);
