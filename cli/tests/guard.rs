@@ -206,7 +206,9 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     let path = entry.path.to_str().unwrap();
     // The table pins one run, so no further seeds are tried.
     let command = ["replay", path, "--no-files", "--seeds=1"];
-    // For an unchanged file, --strict does no more than make it a test.
+
+    // If the file is a test already, --strict changes nothing, so one replay without it gives both exit codes.
+    // The library must pass with the option itself.
     let needs_strict = entry.group == "library" || !is_test(path);
     let options: &[&str] = if needs_strict {
         &["--format=json", "--strict"]

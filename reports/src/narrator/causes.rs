@@ -644,7 +644,9 @@ impl<'a> Causes<'a> {
         let is_under_min = has_error(ProduceError::NotEnoughReplicas);
 
         let is_disconnected = burst.error == Some("NETWORK_EXCEPTION");
-        if !burst.error.is_none_or(can_follow_from_outage) {
+        if let Some(name) = burst.error
+            && !can_follow_from_outage(name)
+        {
             return because(explain_produce_error(burst.error), Vec::new());
         }
 
