@@ -56,6 +56,12 @@ impl Judged {
         may_stop.then(|| judged.map(|info| info.name.to_owned()).collect())
     }
 
+    /// Returns the names among a model's `properties` that are not judged.
+    pub(super) fn others(&self, properties: &[PropertyInfo]) -> Vec<String> {
+        let others = properties.iter().filter(|info| !self.contains(info.name));
+        others.map(|info| info.name.to_owned()).collect()
+    }
+
     /// Whether the property with this name is judged.
     pub fn contains(&self, property: &str) -> bool {
         match self {

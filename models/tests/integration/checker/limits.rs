@@ -90,15 +90,20 @@ fn progress_ends_at_the_total_count() {
 }
 
 #[test]
-fn a_large_search_without_limits_stops_only_after_a_violation() {
-    let states = |near| {
+fn a_large_search_without_limits_stops_only_after_a_judged_violation() {
+    let states = |near, unjudged: &str| {
         let grid = GridModel {
             near,
             ..GridModel::new(100)
         };
-        let report = check(&grid, &Limits::default(), &mut |_| ());
+        let limits = Limits {
+            unjudged: vec![unjudged.to_owned()],
+            ..Limits::default()
+        };
+        let report = check(&grid, &limits, &mut |_| ());
         (report.distinct_states, report.stopped)
     };
-    assert_eq!(states(3), (5_000, Some(StopReason::MaxStates)));
-    assert_eq!(states(u32::MAX), (10_000, None));
+    assert_eq!(states(3, "true"), (5_000, Some(StopReason::MaxStates)));
+    assert_eq!(states(3, "near"), (10_000, None));
+    assert_eq!(states(u32::MAX, "true"), (10_000, None));
 }
