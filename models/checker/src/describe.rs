@@ -39,7 +39,7 @@ impl<M> Searchable for M where
 /// Describes a model in reports. The defaults use [`Debug`].
 pub trait Describe: Searchable + Clone {
     /// A search without a limit on states or time stops after this many states, if a guarantee is violated by then,
-    /// apart from the [unjudged](crate::Limits::unjudged) ones. It is for models that are often too large to complete.
+    /// apart from the [tolerated](crate::Limits::tolerated) ones. It is for models that are often too large to complete.
     const MAX_STATES_IF_VIOLATED: u64 = u64::MAX;
 
     /// Returns the model and its constants in one line. It is the key of expected results.

@@ -298,9 +298,9 @@ fn stop_rule<M: Describe>(model: &M, limits: &Limits) -> StopRule {
     // If the caller sets `max_states` or a timeout, the model's own limit `MAX_STATES_IF_VIOLATED` does not apply.
     let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
     let has_own_limit = !has_limit && M::MAX_STATES_IF_VIOLATED < u64::MAX;
-    let is_judged_guarantee = |property: &PropertyInfo| {
+    let can_fail = |property: &PropertyInfo| {
         property.kind == PropertyKind::Guarantee
-            && !limits.unjudged.iter().any(|name| name == property.name)
+            && !limits.tolerated.iter().any(|name| name == property.name)
     };
 
     // The search stops once all properties in `until_violated` are violated. If the model lacks any of these
@@ -312,7 +312,7 @@ fn stop_rule<M: Describe>(model: &M, limits: &Limits) -> StopRule {
     StopRule {
         max_states: limits.max_states.unwrap_or(u64::MAX),
         max_states_if_violated: M::MAX_STATES_IF_VIOLATED,
-        decisive: bits(&|property| has_own_limit && is_judged_guarantee(property)),
+        decisive: bits(&|property| has_own_limit && can_fail(property)),
         wanted: (wanted != 0 && names.iter().all(is_known)).then_some(wanted),
     }
 }

@@ -56,10 +56,20 @@ impl Judged {
         may_stop.then(|| judged.map(|info| info.name.to_owned()).collect())
     }
 
-    /// Returns the names among a model's `properties` that are not judged.
-    pub(super) fn others(&self, properties: &[PropertyInfo]) -> Vec<String> {
-        let others = properties.iter().filter(|info| !self.contains(info.name));
-        others.map(|info| info.name.to_owned()).collect()
+    /// Returns the names among a model's `properties` whose violation cannot fail the check, because they are not
+    /// judged or the user allows it.
+    pub(super) fn tolerated(
+        &self,
+        request: &CheckRequest,
+        properties: &[PropertyInfo],
+    ) -> Vec<String> {
+        properties
+            .iter()
+            .filter(|info| {
+                !self.contains(info.name) || !request.fails_on(info.name, info.kind, false)
+            })
+            .map(|info| info.name.to_owned())
+            .collect()
     }
 
     /// Whether the property with this name is judged.

@@ -104,7 +104,7 @@ impl<'a> SearchRunner<'a> {
         let judged = Judged::of(request, properties.map(|info| (info.name, info.kind)));
         let search = |space: &StateSpace, limits: &Limits, states: &AtomicU64| {
             let mut limits = limits.clone();
-            limits.unjudged = judged.others(&space.checker.properties);
+            limits.tolerated = judged.tolerated(request, &space.checker.properties);
             if let Some(names) = judged.answered_by(request, &space.checker.properties) {
                 if names.is_empty() {
                     return space.checker.skip();

@@ -108,6 +108,18 @@ fn an_allowed_loss_is_reported_and_fails_only_with_strict() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
+fn an_allowed_violation_does_not_stop_a_large_search() {
+    let line = "isrlab check cluster --disk-losses 1 --fencings 1 --delays 2 --crashes 0";
+    let search = |options| Lab::new().run_line(&format!("{line} {options}"));
+
+    search("--allow recovers").code(1).out_has("max-states");
+    search("--allow recovers --allow controller-acts")
+        .code(0)
+        .out_lacks("max-states");
+}
+
+#[test]
 fn a_failed_recovery_is_told_to_its_end() {
     let (lab, line) = (Lab::new(), "check cluster --property recovers");
     says(

@@ -90,14 +90,14 @@ fn progress_ends_at_the_total_count() {
 }
 
 #[test]
-fn a_large_search_without_limits_stops_only_after_a_judged_violation() {
-    let states = |near, unjudged: &str| {
+fn a_large_search_without_limits_stops_only_after_a_violation_that_fails() {
+    let states = |near, tolerated: &str| {
         let grid = GridModel {
             near,
             ..GridModel::new(100)
         };
         let limits = Limits {
-            unjudged: vec![unjudged.to_owned()],
+            tolerated: vec![tolerated.to_owned()],
             ..Limits::default()
         };
         let report = check(&grid, &limits, &mut |_| ());
