@@ -122,7 +122,7 @@ fn missing_rule_help(reference: &str, stem: &str) -> String {
     let names = || rule_library().iter().map(|entry| entry.name);
     did_you_mean(stem, names()).unwrap_or_else(|| {
         format!(
-            "give a file, a formula such as 'end_offset - lro - 1', or one of the ISR rules {}",
+            "give a file, a formula such as \"end_offset - lro - 1\", or one of the ISR rules {}",
             names().join(", ")
         )
     })
