@@ -215,17 +215,17 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     } else {
         &["--format=json"]
     };
-    let strict = Lab::new().run(&[&command[..], options].concat());
+    let as_test = Lab::new().run(&[&command[..], options].concat());
 
     // Overwriting the table must not accept the failures below. Only the cases about verdicts may fail or be refused.
     let is_about_verdicts = entry.path.parent().unwrap().ends_with("verdicts");
     let must_pass = entry.group == "case" && !is_about_verdicts;
-    if entry.group == "library" && strict.code != 0 {
-        return Err(format!("isrlab replay {path} --strict exits with {}", strict.code).into());
+    if entry.group == "library" && as_test.code != 0 {
+        return Err(format!("isrlab replay {path} --strict exits with {}", as_test.code).into());
     }
-    if strict.code == BAD_INPUT {
+    if as_test.code == BAD_INPUT {
         if must_pass {
-            return Err(format!("isrlab replay {path} is refused: {}", strict.out).into());
+            return Err(format!("isrlab replay {path} is refused: {}", as_test.out).into());
         }
         let mut row = vec![
             entry.name.clone(),
@@ -236,15 +236,15 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
         return Ok(vec![row]);
     }
 
-    let results = strict.json();
+    let results = as_test.json();
     let cells = results["cells"].as_array().unwrap();
     let checks = results["checks"].as_array().unwrap();
 
     // --strict only demands more, so most scenarios need no second replay.
-    let code = if needs_strict && strict.code != 0 {
+    let code = if needs_strict && as_test.code != 0 {
         Lab::new().run(&command).code
     } else {
-        strict.code
+        as_test.code
     };
     if entry.group == "library" {
         no_harm_is_uncovered(checks)?;
@@ -257,7 +257,7 @@ fn replay(entry: &Entry) -> Result<Vec<Vec<String>>, Failed> {
     let start = vec![
         entry.name.clone(),
         code.to_string(),
-        strict.code.to_string(),
+        as_test.code.to_string(),
     ];
     let row = |cell| [start.clone(), columns(&results, cell)].concat();
     Ok(cells.iter().map(row).collect())
