@@ -1,6 +1,6 @@
 //! The words for the rows of `isrlab worst`, which its table and its figures share.
 
-use isrlab_runner::{Explained, Plan, RankedRun, RankingRow};
+use isrlab_runner::{Explained, Plan, RankedRun, Ranking, RankingRow};
 use itertools::{Itertools, chain};
 
 use crate::human::{self, count, counted};
@@ -94,6 +94,30 @@ pub(crate) fn why(plan: &Plan, shown: &Explained) -> String {
         }
     };
     human::joined(partition(plan, shown), ": ", &text)
+}
+
+/// Gives [`why`] for a run of a `row`. It adds the run's fault, if the first fault of the row's [`label`] never has the
+/// run's violation under that profile.
+pub(crate) fn why_in_row(
+    plan: &Plan,
+    ranking: &Ranking,
+    row: &RankingRow,
+    shown: &Explained,
+) -> String {
+    let why = why(plan, shown);
+    let Some(cause) = shown.run.cause() else {
+        return why;
+    };
+
+    let first = plan.case(row.cells[0]).clause();
+    let is_caused_by_first = ranking.runs[&plan.combination_of(shown.run.cell)]
+        .iter()
+        .any(|run| run.cause() == Some(cause) && plan.case(run.cell).clause() == first);
+    if is_caused_by_first {
+        why
+    } else {
+        format!("{why}, when {}", clause(plan, shown.run.cell))
+    }
 }
 
 /// Says how many seeds ran, such as `3 seeds each`.

@@ -119,6 +119,22 @@ fn pairs_show_which_known_loss_each_version_has() {
     assert_eq!(runs_under("kafka-3.9"), runs_under("kafka-4.1"));
 }
 
+#[test]
+#[ignore = "slow: .ci/run"]
+fn a_row_names_the_fault_of_a_loss_that_its_first_fault_does_not_cause() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    let pairs = "--faults 2 --set fuzz.kinds=shutdown,disk-loss --out w";
+    let profiles = "--profile kafka-3.9 --profile kafka-4.1";
+    lab.run_line(&format!("isrlab worst mine.toml {pairs} {profiles}"))
+        .code(1);
+
+    // The row begins with the pair whose second fault comes at the end. That loses records only under 3.9.
+    let page = lab.read("w/report.html");
+    let why = "kafka-3.9: KIP-966; kafka-4.1: new-disk-clears-elr, when all followers shut down, then the leader loses its disk";
+    assert!(page.contains(why), "{page}");
+}
+
 fn ranking_of(lab: &Lab, options: &str) -> Vec<serde_json::Value> {
     let got = lab.run_line(&format!("{WORST} {options} --format json"));
     let json: serde_json::Value = serde_json::from_str(&got.out).unwrap();

@@ -46,7 +46,7 @@ pub fn worst(results: &PlanResults, figures: &[Figure], folder: Option<&Folder>)
         .iter()
         .partition(|row| plan.axes.is_empty() && row.worst.run.is_unpromised());
     let lines = |rows: &[&'_ RankingRow], is_unpromised| {
-        let shown = rows.iter().map(|row| Line::of(plan, row));
+        let shown = rows.iter().map(|row| Line::of(plan, ranking, row));
         chain!(shown, harmless_pairs(plan, ranking, is_unpromised)).collect_vec()
     };
     let main = table(results, &cases, lines(&promised, false));
@@ -121,7 +121,7 @@ struct Line {
 }
 
 impl Line {
-    fn of(plan: &Plan, row: &RankingRow) -> Self {
+    fn of(plan: &Plan, ranking: &Ranking, row: &RankingRow) -> Self {
         let runs = row
             .runs()
             .iter()
@@ -129,7 +129,7 @@ impl Line {
             .collect_vec();
         let reasons = row.runs().iter().map(|shown| {
             (
-                ranking::why(plan, shown),
+                ranking::why_in_row(plan, ranking, row, shown),
                 plan.profile(shown.run.cell).name(),
             )
         });
