@@ -94,7 +94,7 @@ fn observed(model: &ClusterModel, Action { step, next, .. }: &Action) -> String 
 
 proptest! {
     // One case compares thousands of actions.
-    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.div_ceil(16)))]
+    #![proptest_config(ProptestConfig::with_cases(16))]
 
     /// With every order, a step is one handler and the heartbeats that follow.
     #[test]
