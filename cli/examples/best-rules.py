@@ -1,7 +1,7 @@
 """Checks 96 ISR rules, plots their trade-off, and fuzzes the best three.
 
 Install the packages with `pip install "./cli[pandas]" matplotlib`.
-The script takes about 15 minutes, and writes best-rules.csv and best-rules.svg to the current folder.
+The script takes about 7 minutes, and writes best-rules.csv and best-rules.svg to the current folder.
 """
 
 from itertools import product
