@@ -96,8 +96,10 @@ pub(crate) fn why(plan: &Plan, shown: &Explained) -> String {
     human::joined(partition(plan, shown), ": ", &text)
 }
 
-/// Gives [`why`] for a run of a `row`. It adds the run's fault, if the first fault of the row's [`label`] never has the
-/// run's violation under that profile.
+/// Gives [`why`] for the run that a `row` shows under one profile.
+///
+/// A row merges several faults, and readers blame the one that its [`label`] names first. If that fault never causes
+/// the run's violation under this profile, the text also names the fault that did.
 pub(crate) fn why_in_row(
     plan: &Plan,
     ranking: &Ranking,

@@ -26,8 +26,8 @@ pub struct Limits {
     pub interrupt: Option<Arc<AtomicBool>>,
     /// The search stops once it has a counterexample to each of these properties. An empty list never stops it.
     pub until_violated: Vec<String>,
-    /// Properties whose violation does not fail the caller's check. So it does not activate the model's
-    /// [own limit](crate::Describe::MAX_STATES_IF_VIOLATED) on states.
+    /// The properties whose violations the caller accepts. After such a violation, the search continues past the
+    /// model's [own limit](crate::Describe::MAX_STATES_IF_VIOLATED) on states.
     pub tolerated: Vec<String>,
     /// The number of threads that the search may use; `None` for one. The caller may raise it during the search.
     ///

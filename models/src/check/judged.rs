@@ -63,13 +63,11 @@ impl Judged {
         request: &CheckRequest,
         properties: &[PropertyInfo],
     ) -> Vec<String> {
-        properties
-            .iter()
-            .filter(|info| {
-                !self.contains(info.name) || !request.fails_on(info.name, info.kind, false)
-            })
-            .map(|info| info.name.to_owned())
-            .collect()
+        let can_fail = |info: &PropertyInfo| {
+            self.contains(info.name) && request.fails_on(info.name, info.kind, false)
+        };
+        let tolerated = properties.iter().filter(|info| !can_fail(info));
+        tolerated.map(|info| info.name.to_owned()).collect()
     }
 
     /// Whether the property with this name is judged.
