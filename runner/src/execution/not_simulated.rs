@@ -61,22 +61,30 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
         ));
     }
 
-    let loses_controller = |outage| {
-        takes_out_rack(cell, outage, faults())
-            && !faults().any(|other| fails_controller_during(other, outage))
+    let endangers_controller = |outage: &FaultSpec| {
+        let lost = if takes_out_rack(cell, outage, faults()) {
+            "the rack"
+        } else if takes_out_majority(cell, outage) {
+            "most of the brokers"
+        } else {
+            return None;
+        };
+        (!faults().any(|other| fails_controller_during(other, outage))).then_some(lost)
     };
-    if spec.quorum.voters.is_empty() && faults().any(loses_controller) {
+    if spec.quorum.voters.is_empty()
+        && let Some(lost) = faults().find_map(endangers_controller)
+    {
         seen.push(if spec.profile.controller.has_zookeeper() {
             observation(
                 Simplification::ControllerLoss,
-                "the loss of ZooKeeper or the controller with the rack",
+                &format!("the loss of ZooKeeper or the controller with {lost}"),
                 "Both are assumed to survive.",
                 None,
             )
         } else {
             observation(
                 Simplification::ControllerLoss,
-                "the loss of the controller with the rack",
+                &format!("the loss of the controller with {lost}"),
                 "The controller is assumed to survive, because the scenario does not say where the voters are.",
                 Some("controller.voters, with the broker or the rack of each voter"),
             )
@@ -123,25 +131,10 @@ fn takes_out_rack<'a>(
         return true;
     }
 
-    let mut lost: BTreeSet<i32> = BTreeSet::new();
-    for other in all.filter(|other| other.schedule == fault.schedule) {
-        match (&other.effect, outage_table(cell, other)) {
-            (FaultEffect::Brokers(target, _), Some(_)) => lost.extend(target.ids()),
-            (
-                FaultEffect::Links {
-                    links: LinkSet::Between { from, .. },
-                    ..
-                },
-                Some(table),
-            ) if table.to.is_empty() => {
-                lost.extend(from.iter().filter_map(|node| match node {
-                    Node::Broker(id) => Some(id),
-                    _ => None,
-                }));
-            }
-            _ => {}
-        }
-    }
+    let simultaneous = all.filter(|other| other.schedule == fault.schedule);
+    let lost: BTreeSet<i32> = simultaneous
+        .flat_map(|other| lost_brokers(cell, other))
+        .collect();
     let brokers = cell.spec.brokers.iter();
     let racks = brokers
         .filter_map(|broker| Some((broker.rack.as_ref()?, broker.id)))
@@ -149,6 +142,34 @@ fn takes_out_rack<'a>(
     racks
         .values()
         .any(|ids| ids.len() > 1 && ids.iter().all(|id| lost.contains(id)))
+}
+
+/// Whether one `fault` stops, pauses or cuts off several brokers, and more than half of all. If the brokers are also the
+/// voters, no controller is left for the others.
+fn takes_out_majority(cell: &Cell, fault: &FaultSpec) -> bool {
+    let lost = lost_brokers(cell, fault).len();
+    lost > 1 && 2 * lost > cell.spec.brokers.len()
+}
+
+/// Returns the ids of the brokers that a fault stops, pauses or cuts off from all other nodes. A role has no id.
+fn lost_brokers(cell: &Cell, fault: &FaultSpec) -> BTreeSet<i32> {
+    match (&fault.effect, outage_table(cell, fault)) {
+        (FaultEffect::Brokers(target, _), Some(_)) => target.ids().iter().copied().collect(),
+        (
+            FaultEffect::Links {
+                links: LinkSet::Between { from, .. },
+                ..
+            },
+            Some(table),
+        ) if table.to.is_empty() => {
+            let ids = from.iter().filter_map(|node| match node {
+                Node::Broker(id) => Some(*id),
+                _ => None,
+            });
+            ids.collect()
+        }
+        _ => BTreeSet::new(),
+    }
 }
 
 /// Returns the table of a fault that stops, pauses or cuts off some nodes, and does not name the controller.

@@ -10,7 +10,7 @@ use strum::{EnumIter, IntoStaticStr};
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case", prefix = "not-simulated.")]
 pub enum Simplification {
-    /// A rack fails, and the scenario does not say where the controller is.
+    /// A rack or most brokers fail, and the scenario does not say where the controller is.
     ControllerLoss,
     /// A majority of the voters lose their disks.
     MetadataLoss,

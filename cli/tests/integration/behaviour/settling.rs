@@ -128,7 +128,7 @@ fn an_allowed_invariant_excuses_only_the_change_that_violated_it() {
     run("replay allowed-invariant-before-shrink.toml --strict")
         .code(1)
         .out_has(CUT_SHORT);
-    run("replay two-dead.toml --strict --duration 12s --allow i1 --set topic.t.replicas=[1,2] --set min.insync.replicas=1").code(0);
+    run("replay two-dead.toml --strict --duration 12s --allow i1 --allow not-simulated.controller-loss --set topic.t.replicas=[1,2] --set min.insync.replicas=1").code(0);
 }
 
 #[test]

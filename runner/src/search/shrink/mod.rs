@@ -143,6 +143,13 @@ impl Shrunk {
             }
         });
         file.expectations.extend(tables);
+
+        // The run has shown its violations, so it does not matter that real Kafka could do worse.
+        for check in &self.checks {
+            if let CheckId::NotSimulated(missing) = check.id {
+                file.allow.push(missing.allowed_name().to_owned());
+            }
+        }
         file
     }
 }
