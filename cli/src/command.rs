@@ -1,13 +1,13 @@
 //! The commands, and the text of `--help`.
 
 use clap::{ArgMatches, CommandFactory, Parser, Subcommand};
+use isrlab_runner::ExitCode;
 
 use crate::check::{CheckArgs, ExploreArgs};
 use crate::fuzz::FuzzArgs;
 use crate::init::InitArgs;
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
-use crate::paths;
 use crate::play::PlayArgs;
 use crate::repeat::ReplayCommand;
 use crate::reproduce::ReproduceArgs;
@@ -15,6 +15,7 @@ use crate::runs::SweepArgs;
 use crate::shrink::ShrinkArgs;
 use crate::trace::TraceArgs;
 use crate::worst::WorstArgs;
+use crate::{folder, paths};
 
 /// The text below the help of each command that has no exit codes of its own.
 const EXIT_CODES: &str = "\
@@ -106,8 +107,12 @@ impl Cli {
         let shows_help = matches.as_ref().is_err_and(|error| !error.use_stderr());
         if !shows_help {
             paths::invalidate_junit();
-            if matches.is_err() {
-                paths::invalidate_report();
+            if let Err(error) = &matches {
+                // The usage follows the first paragraph.
+                let text = error.to_string();
+                let message = text.split("\n\n").next().unwrap_or_default();
+                let message = message.trim_start_matches("error: ").trim_end();
+                folder::show_any_error(&Self::command(), message, ExitCode::BadInput);
             }
         }
         matches.unwrap_or_else(|error| error.exit())

@@ -23,8 +23,8 @@ use tempfile::TempDir;
 
 use crate::args::{GateArgs, OutputOptions};
 use crate::report::{correct_page, write_page};
-use crate::scenario::{ScenarioArgs, default_folder};
-use crate::{examples, interrupt, output, paths, progress};
+use crate::scenario::ScenarioArgs;
+use crate::{folder, interrupt, output, paths, progress};
 
 // A doc comment would become the description of each command.
 #[derive(Debug, Args)]
@@ -108,7 +108,7 @@ impl RunArgs {
     pub(crate) fn repeating(mut self, original: Original) -> Result<Self, RunError> {
         if self.out.is_none()
             && !self.no_files
-            && paths::check_output(&repeat_folder(&original)).is_err()
+            && paths::check_output(folder::repeat_folder(&original.path).as_ref()).is_err()
         {
             self.output.note("note: no files are kept, because isrlab-out would be in the repeated folder; choose another with --out");
             self.no_files = true;
@@ -122,12 +122,11 @@ impl RunArgs {
         Ok(self)
     }
 
-    /// Claims `--out`, or else the scenario's default folder with `suffix`; `None` with `--no-files`.
+    /// Claims `--out`, or else the scenario's default folder; `None` with `--no-files`.
     pub(crate) fn claim_folder(
         &self,
         plan: &Plan,
         command: String,
-        suffix: &str,
         rerun: Rerun,
     ) -> Result<Option<Folder>, RunError> {
         if self.no_files {
@@ -135,40 +134,31 @@ impl RunArgs {
         }
 
         let manifest = Manifest::of(plan, command);
-        // A new search may not find the examples of a finished one again.
         let is_protected = |path: &PathBuf| {
             let Ok(Some(earlier)) = Manifest::find(path) else {
                 return false;
             };
-            let is_finished = earlier.exit_code.is_some();
-            let has_examples = earlier
-                .files
-                .iter()
-                .any(|file| file.ends_with(examples::FOUND));
             let finds_them_again =
                 earlier.plan_sha256 == manifest.plan_sha256 && rerun == Rerun::SameResults;
-            is_finished && has_examples && !finds_them_again && !self.output.overwrite.force
+            folder::has_examples(&earlier) && !finds_them_again && !self.output.overwrite.force
         };
 
-        // A protected default folder is skipped in favour of `NAME-2`, `NAME-3` and so on.
         let default = match &self.original {
-            Some(original) => repeat_folder(original).display().to_string(),
-            None => format!("{}{suffix}", default_folder(&plan.scenario).display()),
+            Some(original) => folder::repeat_folder(&original.path),
+            None => folder::default_folder(plan.scenario.name(), plan.kind),
         };
-        let numbered = (2..).map(|number| format!("{default}-{number}").into());
-        let mut defaults = std::iter::once(PathBuf::from(&default)).chain(numbered);
-        // The GitHub action sets this variable, so that each of its lines keeps its report.
-        let keeps_all = std::env::var_os("ISRLAB_KEEP_FOLDERS").is_some();
-        let is_taken = |path: &PathBuf| is_protected(path) || (keeps_all && path.exists());
+        let is_taken =
+            |path: &PathBuf| is_protected(path) || (folder::keeps_all() && path.exists());
         let path = match &self.out {
             Some(out) => out.clone(),
-            None => defaults
+            None => folder::numbered(default)
                 .find(|path| !is_taken(path))
                 .expect("some number is free"),
         };
+        folder::choose(&path, &manifest);
         if is_protected(&path) {
             return Err(RunError::Occupied(format!(
-                "{} holds the examples of another search; nothing was changed: replace them with --force, or choose another folder with --out",
+                "{} holds the examples of another search; no result was replaced: replace them with --force, or choose another folder with --out",
                 path.display()
             )));
         }
@@ -299,13 +289,6 @@ pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<Tem
 
 fn temporary_folder() -> Result<TempDir, RunError> {
     tempfile::tempdir().map_err(RunError::io("create a folder in", &std::env::temp_dir()))
-}
-
-/// Returns the default folder of a repetition. It has the name of the `original`, and so never is that folder.
-fn repeat_folder(original: &Original) -> PathBuf {
-    let path = paths::resolve(&original.path);
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    format!("isrlab-out/{name}-repeat").into()
 }
 
 /// The records of the finished runs, as they are read from their parts.

@@ -36,8 +36,7 @@ impl FindArgs {
 
 /// Searches for each threshold of a checked plan, on this machine or on Dask, and reports them.
 pub(crate) fn run(plan: &Plan, options: &RunArgs, remote: &Remote) -> Result<ExitCode, Error> {
-    let mut folder =
-        options.claim_folder(plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;
+    let mut folder = options.claim_folder(plan, plan.sweep_command(), Rerun::SameResults)?;
     let identity = Identity::by_cell(plan);
     let results = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;

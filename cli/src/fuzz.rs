@@ -111,7 +111,7 @@ pub(crate) fn run(options: &RunArgs, fuzzer: &Fuzzer, remote: &Remote) -> Result
         Some(_) => Rerun::MayDiffer,
         None => Rerun::SameResults,
     };
-    let mut folder = options.claim_folder(plan, fuzzer.command(), "-fuzz", rerun)?;
+    let mut folder = options.claim_folder(plan, fuzzer.command(), rerun)?;
 
     let mut results = with_progress(!options.output.quiet, |Control { stop, progress }| {
         // The display needs the budget to estimate the remaining time.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use isrlab_logs::Logs;
 use isrlab_reports::document;
-use isrlab_runner::folder::{CommandKind, Folder, Manifest};
+use isrlab_runner::folder::{CommandKind, Manifest};
 use isrlab_runner::{ExitCode, quoted};
 use itertools::Itertools;
 
@@ -48,7 +48,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             .iter()
             .map(|file| quoted(&file.to_string_lossy()));
         let command = format!("isrlab logs {}", names.join(" "));
-        let mut folder = Folder::claim(
+        let mut folder = crate::folder::claim(
             folder,
             Manifest::new(CommandKind::Logs, "", command),
             args.overwrite.in_folder(Some(folder)),
@@ -67,5 +67,9 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         Format::Text if args.verbose => document.verbose_text(),
         format => format.render(&document),
     };
-    Ok(output::result(&text, code))
+    let printed = output::result(&text, code);
+    if printed != code {
+        crate::folder::show_error("the result could not be printed", printed);
+    }
+    Ok(printed)
 }

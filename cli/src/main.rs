@@ -9,6 +9,7 @@ mod command;
 mod examples;
 mod execute;
 mod find;
+mod folder;
 mod fuzz;
 mod http;
 mod init;
@@ -80,8 +81,9 @@ fn report_failure(error: &output::Error, options: &ArgMatches) -> ExitCode {
     output::error(&error.to_string());
     let code = error.exit_code();
 
-    if !matches!(error, output::Error::Runner(RunError::Occupied(_))) {
-        paths::invalidate_report();
+    let is_refused = matches!(error, output::Error::Runner(RunError::Occupied(_)));
+    if !(is_refused && folder::holds_other_results()) {
+        folder::show_any_error(&Cli::command(), &error.to_string(), code);
     }
 
     // After invalid input, the path of `--junit` may be that of an input.

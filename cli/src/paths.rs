@@ -9,8 +9,7 @@ use std::sync::{Mutex, OnceLock};
 
 use clap::ArgMatches;
 use isrlab_reports::ci::write_junit;
-use isrlab_reports::document::Document;
-use isrlab_runner::folder::{Folder, OutputKind, is_any_junit};
+use isrlab_runner::folder::{OutputKind, is_any_junit};
 use isrlab_runner::{CheckTotal, Fact, Observation, Policy, RunError};
 use isrlab_scenarios::library;
 
@@ -139,45 +138,37 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     resolved
 }
 
-/// Returns the paths that follow an output `option`. Reads the raw arguments, because clap may reject them.
-fn raw_outputs(option: &str) -> Vec<PathBuf> {
+/// Returns the values of an `option`. Reads the raw arguments, because clap may reject them.
+pub(crate) fn raw_values(option: &str) -> Vec<PathBuf> {
     let args: Vec<_> = std::env::args_os().collect();
     let prefix = format!("{option}=");
-    let mut paths = Vec::new();
+    let values = args.array_windows().filter_map(|[previous, arg]| {
+        let joined = arg.to_str().and_then(|text| text.strip_prefix(&prefix));
+        joined
+            .map(PathBuf::from)
+            .or((previous == option).then(|| arg.into()))
+    });
+    values.collect()
+}
+
+/// Returns the [raw values](raw_values) of an output `option`, unless they are in the folder that is repeated.
+pub(crate) fn raw_outputs(option: &str) -> Vec<PathBuf> {
+    let args: Vec<_> = std::env::args_os().collect();
     let mut repeated = Vec::new();
     for [previous, arg] in args.array_windows() {
-        if let Some(path) = arg.to_str().and_then(|text| text.strip_prefix(&prefix)) {
-            paths.push(PathBuf::from(path));
-        } else if previous == option {
-            paths.push(PathBuf::from(arg));
-        } else if args[1] == "replay" && previous != "--out" {
+        if args[1] == "replay" && previous != "--out" && previous != option {
             repeated.extend(arg.to_str().and_then(as_folder).map(resolve));
         }
     }
 
     // A report in the folder that is repeated belongs to its results.
+    let mut paths = raw_values(option);
     paths.retain(|path| {
         !repeated
             .iter()
             .any(|folder| resolve(path).starts_with(folder))
     });
     paths
-}
-
-/// Sets an earlier report in the folder of `--out` aside, because this command has failed without results.
-pub(crate) fn invalidate_report() {
-    // These commands do not own a folder, and write no `report.html`.
-    let command = std::env::args_os().nth(1);
-    if command.is_some_and(|command| command == "shrink" || command == "trace") {
-        return;
-    }
-
-    for path in raw_outputs("--out") {
-        if path.is_dir() && check_output(&path).is_ok() {
-            // The command's own error matters more than this one.
-            let _ = Folder::set_report_aside(&path, &Document::page_without_results());
-        }
-    }
 }
 
 /// Replaces an earlier report at `--junit` with an error.

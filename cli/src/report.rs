@@ -126,7 +126,7 @@ pub(crate) fn write_page(
 
 /// Replaces the page and the stored exit code, after [`OutputOptions::report`] has changed that `code`.
 pub(crate) fn correct_page(folder: &mut Folder, page: &str, code: ExitCode) {
-    let is_finished = folder.manifest.exit_code.is_some();
+    let is_finished = folder.manifest.is_finished();
     if let Err(error) = write_page(folder, page, is_finished.then_some(code)) {
         output::error(&error.to_string());
     }

@@ -25,7 +25,7 @@ use crate::output::Error;
 use crate::progress::Display;
 use crate::report::{correct_page, write_page};
 use crate::scenario::{self, ScenarioArgs};
-use crate::{interrupt, output, paths};
+use crate::{folder, interrupt, output, paths};
 
 /// The text below the help of `reproduce`.
 pub(crate) const EXIT_CODES: &str = "\
@@ -117,22 +117,22 @@ impl ReproduceArgs {
     ///
     /// The default folder names the build, so that a run with a patch keeps the logs of the run without it.
     fn claim_folder(&self, plan: &Plan, reproduction: &Reproduction) -> Result<Folder, RunError> {
-        let mut default = scenario::default_folder(&plan.scenario).into_os_string();
+        let mut default = folder::default_folder(plan.scenario.name(), plan.kind);
         let patched = if reproduction.is_patched {
             "-patched"
         } else {
             ""
         };
-        default.push(format!("-{}{patched}", reproduction.kafka));
+        default += &format!("-{}{patched}", reproduction.kafka);
         for name in &reproduction.fixed {
-            default.push(format!("-fixed-{name}"));
+            default += &format!("-fixed-{name}");
         }
         let path = self.out.clone().unwrap_or(default.into());
         paths::check_output(&path)?;
 
         let manifest = Manifest::of(plan, self.command(plan));
         let replace = self.output.overwrite.in_folder(self.out.as_deref());
-        let mut folder = Folder::claim(&path, manifest, replace)?;
+        let mut folder = folder::claim(&path, manifest, replace)?;
         let text = plan.scenario.merged_text()?;
         folder.write("scenario.toml", text.as_bytes())?;
         Ok(folder)

@@ -78,7 +78,7 @@ pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Err
     print_notes_for(&plan.scenario, &[], &options.output);
     plan.check(interrupt::control())?;
 
-    let mut folder = options.claim_folder(plan, plan.replay_command(), "", Rerun::SameResults)?;
+    let mut folder = options.claim_folder(plan, plan.replay_command(), Rerun::SameResults)?;
     let (results, details) = with_progress(!options.output.quiet, |control| {
         run_observed(options, plan, folder.as_mut(), control)
     })?;
@@ -113,8 +113,7 @@ pub(crate) fn run_sweep(
         return find::run(plan, options, remote);
     }
 
-    let mut folder =
-        options.claim_folder(plan, plan.sweep_command(), "-sweep", Rerun::SameResults)?;
+    let mut folder = options.claim_folder(plan, plan.sweep_command(), Rerun::SameResults)?;
     let identity = Identity::by_cell(plan);
     let (results, failed_run) = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;

@@ -197,21 +197,6 @@ pub(crate) fn print_selected(name: &str, profile: &str) {
     }
 }
 
-/// Returns `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, become `_`.
-pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
-    let sanitize = |c: char| {
-        if c.is_alphanumeric() || "-_.".contains(c) {
-            c
-        } else {
-            '_'
-        }
-    };
-    let name: String = scenario.name().chars().map(sanitize).collect();
-    let visible = name.trim_start_matches('.');
-    let replaced_dots = "_".repeat(name.len() - visible.len());
-    format!("isrlab-out/{replaced_dots}{visible}").into()
-}
-
 /// Warns about values on the command line that have no effect, or a surprising one.
 pub(crate) fn print_notes(scenario: &Scenario, axes: &[Axis]) {
     for note in scenario.notes(axes) {

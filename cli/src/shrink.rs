@@ -10,15 +10,16 @@ use isrlab_protocol::Profile;
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
 use isrlab_reports::story::{ShrunkFiles, Violations, write_shrunk};
-use isrlab_runner::folder::OutputKind;
+use isrlab_runner::folder::{CommandKind, OutputKind};
 use isrlab_runner::shrink::{self, checks};
 use isrlab_runner::{CheckKind, ExitCode, Finding, RunError};
 use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::args::{Format, Overwrite};
+use crate::folder::default_folder;
 use crate::output::{self, Error};
 use crate::progress::with_progress;
-use crate::scenario::{ScenarioArgs, default_folder, print_notes};
+use crate::scenario::{ScenarioArgs, print_notes};
 
 /// The text below the help of `shrink`.
 pub(crate) const EXIT_CODES: &str = "\
@@ -95,9 +96,8 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
 
 /// Returns the path of the shrunk scenario. Neither it nor its page may replace a file of the user.
 fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunError> {
-    let mut default = default_folder(scenario).into_os_string();
-    default.push("-shrunk.toml");
-    let default = PathBuf::from(default);
+    let default =
+        PathBuf::from(default_folder(scenario.name(), CommandKind::Replay) + "-shrunk.toml");
 
     let path = match &args.out {
         Some(file) if file.extension() == Some("toml".as_ref()) && !file.is_dir() => file.clone(),

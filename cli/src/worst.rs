@@ -62,8 +62,7 @@ pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<Exi
         options.output.note(&format!("note: {advice}"));
     }
 
-    let mut folder =
-        options.claim_folder(plan, plan.worst_command(), "-worst", Rerun::SameResults)?;
+    let mut folder = options.claim_folder(plan, plan.worst_command(), Rerun::SameResults)?;
     let identity = Identity::by_cell(plan);
     let mut results = with_progress(!options.output.quiet, |control| {
         let (path, _temporary) = parts_path(folder.as_ref())?;

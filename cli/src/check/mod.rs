@@ -93,7 +93,7 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
         let manifest = Manifest::new(CommandKind::Check, name, command_line());
-        Folder::claim(
+        crate::folder::claim(
             folder,
             manifest,
             common.output.overwrite.in_folder(Some(folder)),
@@ -141,6 +141,9 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     }
 
     let written_folder = folder.filter(|_| folder_result.is_ok());
+    if let Err(error) = &folder_result {
+        crate::folder::show_error(&error.to_string(), Outcome::of(&checks).exit_code());
+    }
     let scenario = saved.ok().flatten().or(folder_result.ok().flatten());
     view.play_command = scenario.as_deref().map(play_command);
     view.offers_save = common.save.is_none() && shows_savable_counterexample(common, &results);

@@ -2,7 +2,7 @@
 //! scripts but its own, so that a hostile name in a scenario or log cannot do harm.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use isrlab_runner::folder::{EARLIER_REPORT_FILE, REPORT_FILE};
+use isrlab_runner::folder::REPORT_FILE;
 use isrlab_runner::{Outcome, VERSION};
 use itertools::{Itertools, chain};
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
@@ -25,18 +25,22 @@ const STYLE: &str = include_str!("../../assets/page.css");
 pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
 
 impl Document {
-    /// Returns the page that stands in for an earlier report, after a command has failed without results.
-    pub fn page_without_results() -> String {
+    /// Returns the page of a command that has ended with the error `message`. `earlier` names the report that it replaces.
+    pub fn error_page(message: &str, earlier: Option<&str>) -> String {
         let reason = "the latest command for this folder ended with an error";
-        let link = html! { p {
-            "The other files here are from an earlier command. Its report is "
-            a href=(EARLIER_REPORT_FILE) { (EARLIER_REPORT_FILE) } "."
-        } };
-        let blocks = [Block::page_only(link)];
+        let text = html! {
+            pre { (message) }
+            @if let Some(name) = earlier {
+                p {
+                    "The other files here are from an earlier command. Its report is "
+                    a href=(relative_url(name)) { (name) } "."
+                }
+            }
+        };
         let document = Document {
             name: "No results".to_owned(),
             verdict: Some(Headline::new(Outcome::Incomplete, reason)),
-            sections: vec![Section::new("earlier", "Earlier results", blocks)],
+            sections: vec![Section::new("error", "The error", [Block::page_only(text)])],
             ..Document::default()
         };
         document.page()

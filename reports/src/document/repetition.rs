@@ -96,7 +96,7 @@ impl Document {
         self.data["repetition"] = json!({
             "folder": path.to_string(),
             "version": original.version,
-            "exit_code": original.manifest.exit_code,
+            "exit_code": original.manifest.results_exit_code(),
             "identical": worst == Agreement::Identical,
             "tables": tables,
         });

@@ -44,7 +44,8 @@ The column `cell` numbers the combinations of a profile and those values.
 A command replaces its own earlier output. It refuses to replace any other file, and exits with 2, unless you add `--force`. It never replaces one of its inputs.
 
 - `--junit` replaces only a JUnit report by isrlab, and `trace --out` only a trace. The old report becomes an error at the start, so a killed command leaves no passing report.
-- If a command ends with an error, `report.html` in the folder of `--out` says so. The old report becomes `earlier-report.html`, and the other files stay.
+- If a command ends with an error, `report.html` in its folder shows that, and `manifest.json` gets its `exit_code` and its `error`. The old report becomes `earlier-report.html`, and the other files stay.
+  A report that you have edited stays too. So does a folder that the command refuses because it holds the results of another command.
 - The scenarios and pages of `shrink`, `check --save` and `play --export` end with a checksum. If you edit such a file, it counts as yours.
 - In a folder of results, the next run removes every file that `manifest.json` lists. Copy such a file elsewhere before you edit it.
 - `init` never replaces a file.

@@ -13,7 +13,7 @@ fn results_of_another_scenario_are_replaced_by_force() {
     let refused = lab.run(&["replay", "small.toml", "--out", "out"]).code(2);
     refused
         .err_has("replay earlier.toml")
-        .err_has("nothing was changed")
+        .err_has("no result was replaced")
         .err_has("--force");
     assert!(lab.read("out/summary.csv").contains("earlier"));
     lab.run(&["replay", "small.toml", "--out", "out", "--force"])
@@ -220,4 +220,101 @@ fn a_command_that_ends_with_an_error_sets_the_earlier_report_aside() {
     lab.write("o/report.html", "mine");
     lab.run_line(&format!("{replay} --no-such-option")).code(2);
     assert_eq!(lab.read("o/report.html"), "mine");
+}
+
+/// Asserts that the report and the manifest of `folder` show an error with this `text`, and no pass.
+#[track_caller]
+fn assert_shows_error(lab: &Lab, folder: &str, text: &str) {
+    let report = lab.read(&format!("{folder}/report.html"));
+    assert!(
+        report.contains(text) && !report.contains("Passed"),
+        "{folder}"
+    );
+    let manifest = lab.json(&format!("{folder}/manifest.json"));
+    assert_eq!(manifest["exit_code"], 2, "{folder}");
+    let message = manifest["error"]["message"].as_str().unwrap();
+    assert!(message.contains(text), "{message}");
+}
+
+#[test]
+fn the_report_and_the_manifest_of_each_command_show_its_error() {
+    let lab = Lab::with_files_of("cli/tests/defaults");
+    let few_faults = "--seeds 1 --set fuzz.kinds=shutdown --set fuzz.length.max=25s";
+    for (command, folder) in [
+        (
+            "replay stale-report.toml --seed 1",
+            "isrlab-out/stale-report",
+        ),
+        ("replay stale-report.toml --seed 1 --out o", "o"),
+        ("replay o", "isrlab-out/o-repeat"),
+        (
+            "sweep --seeds 1 stale-report.toml",
+            "isrlab-out/stale-report-sweep",
+        ),
+        (
+            &format!("worst stale-report.toml {few_faults}"),
+            "isrlab-out/stale-report-worst",
+        ),
+        (&format!("fuzz {few_faults}"), "isrlab-out/random-fuzz"),
+        ("check timestamps --max-clock 1 --out c", "c"),
+    ] {
+        lab.run_line(&format!("isrlab {command}"));
+        let report = lab.read(&format!("{folder}/report.html"));
+        let code = lab.json(&format!("{folder}/manifest.json"))["exit_code"].clone();
+
+        for (mistake, text) in [
+            ("--set min.insync.replica=2", "--set"),
+            ("--sed 1", "--sed"),
+        ] {
+            lab.run_line(&format!("isrlab {command} {mistake}")).code(2);
+            assert_shows_error(&lab, folder, text);
+            assert_eq!(lab.read(&format!("{folder}/earlier-report.html")), report);
+            let manifest = lab.json(&format!("{folder}/manifest.json"));
+            assert_eq!(manifest["error"]["earlier_exit_code"], code);
+        }
+    }
+}
+
+#[test]
+fn an_error_changes_only_the_folder_of_its_command_and_keeps_the_users_files() {
+    let lab = Lab::with_files_of("cli/tests/defaults");
+    let replay = "isrlab replay stale-report.toml --seed 1";
+    let folder = "isrlab-out/stale-report";
+    let manifest = format!("{folder}/manifest.json");
+    lab.run_line(replay).code(0);
+
+    // None of these commands would have written to that folder.
+    for command in [
+        &format!("{replay} --no-files --sed 1"),
+        "isrlab sweep stale-report.toml --sed 1",
+        "isrlab replay missing.toml --invariants stale-report.toml",
+        &format!("isrlab replay {folder} --seed 1"),
+    ] {
+        lab.run_line(command).code(2);
+        assert_eq!(lab.json(&manifest)["exit_code"], 0, "{command}");
+    }
+
+    std::fs::create_dir(lab.path("mine")).unwrap();
+    lab.write("mine/report.html", "Passed");
+    lab.run_line(&format!("{replay} --out mine --sed 1"))
+        .code(2);
+    assert_eq!(lab.names("mine"), ["report.html"]);
+    assert_eq!(lab.read("mine/report.html"), "Passed");
+
+    // A refusal is an error too, and so is a scenario that cannot be read.
+    let own_files = ["earlier-report.html", "summary.csv"].map(|name| format!("{folder}/{name}"));
+    for file in &own_files {
+        lab.write(file, "mine");
+    }
+    lab.run_line(replay).code(2);
+    assert_shows_error(&lab, folder, "was edited");
+    lab.write("stale-report.toml", "no scenario");
+    lab.run_line(replay).code(2);
+    assert_shows_error(&lab, folder, "stale-report.toml");
+
+    assert_eq!(own_files.map(|file| lab.read(&file)), ["mine"; 2]);
+    assert!(
+        lab.read(&format!("{folder}/earlier-report-2.html"))
+            .contains("Passed")
+    );
 }

@@ -202,12 +202,13 @@ fn a_changed_scenario_needs_force_only_in_a_chosen_unfinished_folder() {
     interrupt(&lab, line, "-KILL", "isrlab-out/s");
     interrupt(&lab, chosen, "-KILL", "out");
     lab.write("s.toml", SMALL.replace("3s", "200ms"));
-    let before = (lab.names("out/parts"), lab.read("out/manifest.json"));
+    let unfinished = || {
+        let plan = lab.json("out/manifest.json")["plan_sha256"].take();
+        (lab.names("out/parts"), plan)
+    };
+    let before = unfinished();
     run(&lab, chosen).code(2).err_has("--force");
-    assert_eq!(
-        (lab.names("out/parts"), lab.read("out/manifest.json")),
-        before
-    );
+    assert_eq!(unfinished(), before);
     for (duration_ms, force) in [(200.0, "--force"), (100.0, "")] {
         lab.write("s.toml", SMALL.replace("3s", &format!("{duration_ms}ms")));
         run(&lab, line).code(0);
@@ -222,6 +223,17 @@ fn a_changed_scenario_needs_force_only_in_a_chosen_unfinished_folder() {
             lab.read("out/summary.csv")
         );
     }
+}
+
+#[test]
+fn an_error_keeps_the_finished_runs_of_an_interrupted_command() {
+    let lab = lab();
+    interrupt(&lab, SWEEP, "-KILL", "out");
+    run(&lab, &format!("{SWEEP} --sed 1")).code(2);
+    assert_eq!(lab.json("out/manifest.json")["exit_code"], 2);
+
+    run(&lab, SWEEP).code(0).err_has("continuing after");
+    assert_eq!(lab.json("out/manifest.json").get("error"), None);
 }
 
 #[test]

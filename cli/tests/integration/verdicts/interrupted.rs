@@ -142,7 +142,10 @@ mod unix {
         {
             is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
         }
-        assert!(lab.json("out/manifest.json")["exit_code"].is_null());
+        let manifest = lab.json("out/manifest.json");
+        assert_eq!(manifest["exit_code"], 3);
+        assert!(manifest["error"]["earlier_exit_code"].is_null());
+        assert!(lab.read("out/report.html").contains("failed to write out/"));
         lab.run(&["replay", "small.toml", "--out", "out"]).code(0);
     }
 }

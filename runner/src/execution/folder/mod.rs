@@ -30,8 +30,8 @@ use crate::{ExitCode, Plan, RunError, Seeds, VERSION};
 
 /// The page that every command writes.
 pub const REPORT_FILE: &str = "report.html";
-/// The name that [`Folder::set_report_aside`] gives to the page.
-pub const EARLIER_REPORT_FILE: &str = "earlier-report.html";
+/// The start of the name that [`Folder::show_error`] gives to the page.
+const EARLIER_REPORT: &str = "earlier-report";
 /// The file with [`Plan::to_file`].
 pub const PLAN_FILE: &str = "plan.json";
 /// The prefix of the subfolder of each run on real brokers.
@@ -54,7 +54,7 @@ pub struct Manifest {
     /// [`Folder::claim`] keeps results of another kind with [`Replace::SameResults`].
     pub kind: CommandKind,
     /// The scenario or the model.
-    name: String,
+    pub name: String,
     /// The command that gives the same results.
     pub command: String,
     /// The digest of [`Plan::to_json`]; `None` for a command without a plan.
@@ -65,13 +65,24 @@ pub struct Manifest {
     /// The seeds that ran; `None` for a command without simulated runs, and until the runs have finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seeds: Option<Seeds>,
-    /// `None` until the command has finished.
-    pub exit_code: Option<u8>,
+    /// The exit code of the latest command; `None` until it has finished or has ended with an error.
+    exit_code: Option<u8>,
+    /// Set if the latest command has ended with an error. The other fields may then describe an earlier command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    error: Option<StoredError>,
     /// Each file is listed before it is written.
     pub files: Vec<String>,
     /// The CRC-32 of each of the `files`, from [`Folder::seal`]. It shows a later edit.
     #[serde(default)]
     checksums: BTreeMap<String, u32>,
+}
+
+/// The error with which the latest command for a folder has ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct StoredError {
+    message: String,
+    /// The exit code of the results in the folder; `None` if they are unfinished.
+    earlier_exit_code: Option<u8>,
 }
 
 impl Manifest {
@@ -87,6 +98,7 @@ impl Manifest {
             inputs_sha256: BTreeMap::new(),
             seeds: None,
             exit_code: None,
+            error: None,
             files: Vec::new(),
             checksums: BTreeMap::new(),
         }
@@ -99,6 +111,31 @@ impl Manifest {
             inputs_sha256: input_digests(&plan.scenario),
             ..Manifest::new(plan.kind, plan.scenario.name(), command)
         }
+    }
+
+    /// Returns the exit code of the results, even if a later command has ended with an error. `None` if they are unfinished.
+    pub fn results_exit_code(&self) -> Option<u8> {
+        let error = self.error.as_ref();
+        error.map_or(self.exit_code, |error| error.earlier_exit_code)
+    }
+
+    /// Whether the command that wrote the results has finished.
+    pub fn is_finished(&self) -> bool {
+        self.results_exit_code().is_some()
+    }
+
+    /// Whether both are of the same kind of command, and of the same scenario or model.
+    pub fn is_same_command(&self, other: &Manifest) -> bool {
+        self.kind == other.kind && self.name == other.name
+    }
+
+    /// Whether isrlab wrote the file `name` at `path`, and the user has changed it since.
+    fn is_edited(&self, name: &str, path: &Path) -> Result<bool, RunError> {
+        // A command that was killed has stored no checksums, but its scenarios and pages have their own.
+        Ok(match self.checksums.get(name) {
+            Some(&stored) => tree_checksum(path)?.is_some_and(|found| found != stored),
+            None => has_broken_stamp(path),
+        })
     }
 
     /// Names the files and the program that have changed since an `earlier` command.
@@ -196,43 +233,79 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Renames the report in the folder at `path` to [`EARLIER_REPORT_FILE`], and writes `notice` in its place.
+    /// Makes the manifest and the report of the folder at `path` show that its latest command has ended with an error.
     ///
-    /// Does nothing if the folder is in use, or has no report by isrlab. An edited report is the user's.
+    /// An earlier report gets another name, which `page` receives to build the new one. All other files stay, and can
+    /// still be repeated or resumed. A report that the user has edited stays too.
+    /// Does nothing if the folder is in use, or has no manifest by isrlab.
     ///
     /// # Errors
-    /// If a file cannot be read or written, or if the user has a file with the new name.
-    pub fn set_report_aside(path: &Path, notice: &str) -> Result<(), RunError> {
+    /// If a file cannot be read or written.
+    pub fn show_error(
+        path: &Path,
+        message: &str,
+        code: ExitCode,
+        page: impl FnOnce(Option<&str>) -> String,
+    ) -> Result<(), RunError> {
         let Ok(lock) = lock::acquire(path) else {
             return Ok(());
         };
-        let Some(manifest) = Manifest::find(path)? else {
-            return Ok(());
-        };
-        let report = path.join(REPORT_FILE);
-        let is_notice = manifest.checksums.contains_key(EARLIER_REPORT_FILE);
-        let stored = manifest.checksums.get(REPORT_FILE).copied();
-        let found = checksum(&report)?;
-        let Some(stored) = stored.filter(|&stored| !is_notice && found == Some(stored)) else {
+        let Some(mut manifest) = Manifest::find(path)? else {
             return Ok(());
         };
 
+        let shows_error = manifest.error.is_some();
+        manifest.error = Some(StoredError {
+            message: message.to_owned(),
+            earlier_exit_code: manifest.results_exit_code(),
+        });
+        manifest.exit_code = Some(code as u8);
         let mut folder = Folder {
             path: with_slashes(path),
             manifest,
             replace: Replace::SameResults,
             _lock: lock,
         };
-        let earlier = folder.add(EARLIER_REPORT_FILE)?;
-        fs::rename(&report, earlier).map_err(RunError::io("rename", &report))?;
-        folder.write(REPORT_FILE, notice.as_bytes())?;
+        folder.write_manifest()?;
+
+        let report = folder.file(REPORT_FILE);
+        let is_listed = folder.manifest.files.iter().any(|name| name == REPORT_FILE);
+        let has_report = report.symlink_metadata().is_ok();
+        if has_report && (!is_listed || folder.manifest.is_edited(REPORT_FILE, &report)?) {
+            return Ok(());
+        }
+
+        // After a second error, the report is only the page of the first.
+        let mut files = folder.manifest.files.iter();
+        let mut earlier = files.find(|name| name.starts_with(EARLIER_REPORT)).cloned();
+        let has_results = !shows_error || folder.manifest.is_finished();
+        if has_report && has_results && earlier.is_none() {
+            earlier = Some(folder.set_report_aside()?);
+        }
 
         // Sealing the whole folder would hide the user's edits of other files.
-        folder.manifest.checksums.extend([
-            (EARLIER_REPORT_FILE.to_owned(), stored),
-            (REPORT_FILE.to_owned(), crc32fast::hash(notice.as_bytes())),
-        ]);
-        folder.write_manifest()
+        let page = page(earlier.as_deref());
+        let checksum = crc32fast::hash(page.as_bytes());
+        folder
+            .manifest
+            .checksums
+            .insert(REPORT_FILE.to_owned(), checksum);
+        folder.write(REPORT_FILE, page.as_bytes())
+    }
+
+    /// Renames the report to `earlier-report.html`, with a number if the user has such a file. Returns the new name.
+    fn set_report_aside(&mut self) -> Result<String, RunError> {
+        let numbered = (2..).map(|number| format!("{EARLIER_REPORT}-{number}.html"));
+        let mut names = std::iter::once(format!("{EARLIER_REPORT}.html")).chain(numbered);
+        let name = names.find(|name| self.file(name).symlink_metadata().is_err());
+        let name = name.expect("some number is free");
+
+        let report = self.file(REPORT_FILE);
+        if let Some(checksum) = self.manifest.checksums.remove(REPORT_FILE) {
+            self.manifest.checksums.insert(name.clone(), checksum);
+        }
+        fs::rename(&report, self.add(&name)?).map_err(RunError::io("rename", &report))?;
+        Ok(name)
     }
 
     /// Removes temporary files, the files in an earlier manifest, and the parts of another plan.
@@ -255,7 +328,7 @@ impl Folder {
             self.check_may_replace(&earlier)?;
 
             let resumes =
-                earlier.plan_sha256 == self.manifest.plan_sha256 && earlier.exit_code.is_none();
+                earlier.plan_sha256 == self.manifest.plan_sha256 && !earlier.is_finished();
             if !resumes || self.file(PARTS).is_symlink() {
                 self.remove_parts()?;
             }
@@ -276,18 +349,12 @@ impl Folder {
     fn check_unedited(&self, earlier: &Manifest) -> Result<(), RunError> {
         let refuse = |name: &str, problem: &str| {
             let problem =
-                format!("{problem}; nothing was changed: move it, replace it with --force");
+                format!("{problem}; no result was replaced: move it, replace it with --force");
             Err(unusable(&self.file(name), &problem))
         };
 
         for name in earlier.files.iter().filter(|name| is_plain_name(name)) {
-            let path = self.file(name);
-            // A command that was killed has stored no checksums, but its scenarios and pages have their own.
-            let is_edited = match earlier.checksums.get(name) {
-                Some(&stored) => tree_checksum(&path)?.is_some_and(|found| found != stored),
-                None => has_broken_stamp(&path),
-            };
-            if is_edited {
+            if earlier.is_edited(name, &self.file(name))? {
                 return refuse(name, "was edited after isrlab wrote it");
             }
         }
@@ -309,13 +376,13 @@ impl Folder {
         let Ok(mut names) = names_in(&path) else {
             return path.is_file();
         };
-        names.any(|name| earlier.exit_code.is_some() || !is_part_name(&name.to_string_lossy()))
+        names.any(|name| earlier.is_finished() || !is_part_name(&name.to_string_lossy()))
     }
 
     /// Refuses to replace the `earlier` results if [`Replace::SameResults`] protects them.
     fn check_may_replace(&self, earlier: &Manifest) -> Result<(), RunError> {
         let new = &self.manifest;
-        let is_other_command = earlier.kind != new.kind || earlier.name != new.name;
+        let is_other_command = !earlier.is_same_command(new);
         let has_runs = fs::read_dir(self.file(PARTS)).is_ok_and(|mut parts| parts.next().is_some());
         let would_lose_runs = has_runs && earlier.plan_sha256 != new.plan_sha256;
 
@@ -329,7 +396,7 @@ impl Folder {
             let changes = new.changes_since(earlier).join(" and ");
             let problem = if is_other_command || changes.is_empty() {
                 format!(
-                    "holds the {what} of `{command}`; nothing was changed: replace them with --force"
+                    "holds the {what} of `{command}`; no result was replaced: replace them with --force"
                 )
             } else {
                 format!(

@@ -54,7 +54,7 @@ impl Original {
                 "{obstacle}; only simulated runs can be repeated from their folder. Its command was: {command}"
             )));
         }
-        if manifest.exit_code.is_none() {
+        if !manifest.is_finished() {
             return Err(refuse(&format!(
                 "is unfinished, so it has no tables to compare: its command was interrupted, or still runs. \
                  To finish it, run this again with the same output folder: {command}"
