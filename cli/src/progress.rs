@@ -81,12 +81,17 @@ pub(crate) fn watch(first_activity: &str) {
             status.shown_at = Some(Instant::now());
             let seconds = start.elapsed().as_secs();
             let line = format!("still {} ({seconds} s)", status.activity);
-            let bar = status.bar.as_ref().and_then(WeakProgressBar::upgrade);
             drop(status);
-            bar.unwrap_or_else(ProgressBar::hidden)
-                .suspend(|| crate::output::note(&line));
+            note(&line);
         }
     });
+}
+
+/// Prints a line that stays, above the current bar if there is one.
+pub(crate) fn note(line: &str) {
+    let bar = status().bar.as_ref().and_then(WeakProgressBar::upgrade);
+    bar.unwrap_or_else(ProgressBar::hidden)
+        .suspend(|| crate::output::note(line));
 }
 
 /// Does [`Plan::check`] with a progress display.
@@ -115,10 +120,11 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
     let progress = &|progress: &PlanProgress| {
         if let Some(purpose) = progress.repeating {
             display.announce(purpose);
-            return display.update(|_| {
+            return display.update(|elapsed| {
                 let percent = 100 * progress.runs_done / progress.runs;
                 display.bar.set_position(percent as u64);
-                format!("{percent} %: {}", describe_repetitions(purpose, progress))
+                let message = describe_repetitions(purpose, progress, elapsed);
+                format!("{percent} %: {message}")
             });
         }
 
@@ -255,12 +261,16 @@ impl Display {
 }
 
 /// Says why the command adds runs, and how far it is.
-fn describe_repetitions(purpose: Repeating, progress: &PlanProgress) -> String {
+fn describe_repetitions(purpose: Repeating, progress: &PlanProgress, elapsed: Duration) -> String {
     let PlanProgress {
         runs, runs_done, ..
     } = *progress;
     match purpose {
-        Repeating::Seeds => format!("no failure so far; trying seed {} of {runs}", runs_done + 1),
+        Repeating::Seeds => format!(
+            "no failure so far; trying seed {} of {runs}{}",
+            runs_done + 1,
+            time_left(runs_done as f64 / runs as f64, elapsed)
+        ),
         Repeating::Failure => {
             format!("a check has failed; repeating runs to find the cause ({runs_done} so far)")
         }

@@ -14,7 +14,7 @@ use isrlab_reports::{document, story};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
     Budget, Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, Sampling, SeedTrial,
-    Statistic, parallel, run_unobserved,
+    Statistic, TrialLength, parallel, run_unobserved,
 };
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimTime;
@@ -24,7 +24,7 @@ use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
 use crate::find::{self, FindArgs};
 use crate::interrupt;
 use crate::output::Error;
-use crate::progress::{check_with_progress, set_activity, with_progress};
+use crate::progress::{self, check_with_progress, set_activity, with_progress};
 use crate::scenario::print_notes_for;
 
 #[derive(Debug, Args)]
@@ -184,17 +184,22 @@ fn run_observed(
         })
     };
     let mut parts: Parts<'_> = options.open_parts(plan, &path, control)?;
-    let mut kept_runs = record(plan, &parts, events_of(plan).as_ref())?;
+    let length = TrialLength::default();
+    let warn_if_long = |cell: &Cell| {
+        if length.turns_long(plan, cell) && !options.output.quiet {
+            progress::note(&long_trial_note(plan));
+        }
+    };
+    let mut kept_runs = record(plan, &parts, events_of(plan).as_ref(), &warn_if_long)?;
 
-    let budget = &mut Budget::new(plan.threads, control);
-    let trial = SeedTrial::run(plan, parts.records(), budget)?;
+    let trial = SeedTrial::run(plan, parts.records(), control)?;
     let shown = trial.as_ref().map(|trial| trial.shown_plan(plan));
     let shown = shown.filter(|shown| shown.seeds != plan.seeds);
     if let Some(shown) = &shown {
-        // A further seed has failed. Its runs replace those of the first seed, also in the parts.
+        // A further seed has failed or is incomplete. Its runs replace those of the first seed, also in the parts.
         kept_runs.clear();
         parts = Parts::open(shown, &path, control)?;
-        kept_runs = record(shown, &parts, events_of(shown).as_ref())?;
+        kept_runs = record(shown, &parts, events_of(shown).as_ref(), &|_| ())?;
     }
     let plan = shown.as_ref().unwrap_or(plan);
 
@@ -207,7 +212,7 @@ fn run_observed(
         events.as_ref(),
         |records| PlanResults::of_trial(plan, trial, records),
     )?;
-    results.explain(budget)?;
+    results.explain(&mut Budget::new(plan.threads, control))?;
 
     set_activity("recording the run for the report");
     let kept_runs = Mutex::new(kept_runs);
@@ -239,13 +244,24 @@ fn run_observed(
     Ok((results, Details { runs }))
 }
 
+/// Says that the seeds of a test take long, and how to run only one.
+fn long_trial_note(plan: &Plan) -> String {
+    let seeds = plan.trial.unwrap_or(plan.seeds);
+    format!(
+        "note: this test runs {} seeds, and they are large, so that takes a while; --seed {} runs only the first",
+        seeds.count, seeds.first
+    )
+}
+
 /// Does the missing runs of `parts`, and writes their `events`. Returns the details of the first seed by cell and seed.
 ///
-/// That seed is often the only one, so it need not run again for the figures.
+/// That seed is often the only one, so it need not run again for the figures. `on_work` is called at each
+/// cancellation check.
 fn record(
     plan: &Plan,
     parts: &Parts<'_>,
     events: Option<&EventFiles<'_>>,
+    on_work: &(dyn Fn(&Cell) + Sync),
 ) -> Result<BTreeMap<(usize, u64), RunDetails>, RunError> {
     let kept_runs = Mutex::new(BTreeMap::new());
     parts.run(&|cell, seed, keep_going| {
@@ -255,7 +271,10 @@ fn record(
         } else {
             RunLog::new(cell.layout.clone())
         };
-        let run = observe(cell, seed, events, log, keep_going)?;
+        let run = observe(cell, seed, events, log, &mut |now| {
+            on_work(cell);
+            keep_going(now)
+        })?;
         let record = run.as_ref().map(|run| run.record.clone());
         if is_kept && let Some(run) = run {
             let mut kept_runs = kept_runs.lock().expect("no thread has panicked");

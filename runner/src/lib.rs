@@ -29,7 +29,7 @@ pub use execution::rounds::Rounds;
 pub use execution::run::{
     FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
 };
-pub use execution::seed_trial::{SeedTrial, TrialEnd};
+pub use execution::seed_trial::{SeedTrial, TrialEnd, TrialLength};
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
 pub use search::{fuzz, shrink, threshold, worst};

@@ -455,8 +455,8 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
                 bar.bar_format, bar.desc = "{desc}", line.strip()
                 bar.update(0)
             else:
-                # The command may now wait for a worker, so the user cannot wait for the result.
-                if re.match("note: .*Dask", line):
+                # These notes explain a long wait, so they must not wait for the result.
+                if re.match("note: .*(Dask|takes a while)", line):
                     bar.write(line, file=sys.stderr, end="")
                 yield line
 

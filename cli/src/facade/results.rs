@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use isrlab_reports::human::counted;
 use isrlab_runner::{
-    Budget, Check, CheckTotal, Control, Outcome, Plan, PlanResults, RunRecord, SeedTrial, TrialEnd,
+    Budget, Check, CheckTotal, Control, Outcome, Plan, PlanResults, RunRecord, SeedTrial,
 };
 use isrlab_scenarios::similar_metrics;
 use isrlab_sim::summary::metric::{METRICS, MetricUnit, MetricValue};
@@ -32,7 +31,7 @@ pub struct Results {
     pub checks: Vec<CheckTotal>,
     /// All runs, in this order: seeds vary fastest, then profiles, and then the last varied key.
     pub runs: Vec<Run>,
-    /// Warnings about changes that have no effect or a surprising one, and about seeds that did not run.
+    /// Warnings about changes that have no effect or a surprising one.
     pub notes: Vec<String>,
 }
 
@@ -43,24 +42,14 @@ impl Results {
         records: Vec<RunRecord>,
         mut notes: Vec<String>,
     ) -> Result<Self, Error> {
-        let budget = &mut Budget::new(plan.threads, Control::default());
-        let trial = SeedTrial::run(plan, records.iter().cloned().map(Ok), budget)?;
+        let trial = SeedTrial::run(plan, records.iter().cloned().map(Ok), Control::default())?;
         let (shown, records) = match &trial {
             Some(trial) => (&trial.shown_plan(plan), trial.shown_runs().to_vec()),
             None => (plan, records),
         };
-        if let Some(trial) = trial
-            .as_ref()
-            .filter(|trial| trial.end == TrialEnd::OutOfBudget)
-        {
-            notes.push(format!(
-                "only {} ran, because these runs are large; Scenario::seeds runs more",
-                counted(trial.seeds.count, "seed")
-            ));
-        }
         let Ok(mut totals) =
             PlanResults::of_trial::<Infallible>(shown, trial, records.iter().cloned().map(Ok));
-        totals.explain(budget)?;
+        totals.explain(&mut Budget::new(plan.threads, Control::default()))?;
 
         let cell = |number| totals.cell(number).expect("the cell has a run");
         let run = |record: RunRecord| Run {

@@ -168,7 +168,8 @@ impl Scenario {
     /// Runs each profile with each seed, like `isrlab replay`.
     ///
     /// Without [`seeds`](Self::seeds) or the key `seed`, your own test tries 20 seeds until one fails. All of them decide
-    /// the outcome, but [`Results::runs`] has only the seed that failed, or else the first.
+    /// the outcome, but [`Results::runs`] has only one: the seed that failed, or else the first incomplete one, or
+    /// else the first.
     ///
     /// # Errors
     /// If an option has a mistake, or a run overloads the simulator.

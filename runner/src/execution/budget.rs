@@ -1,4 +1,4 @@
-//! Bounds the runs that a command adds to those that the user asked for: further seeds, and experiments.
+//! Bounds the experiments: the runs that a command repeats to explain its result.
 //!
 //! The budget counts runs and simulated events instead of wall time. So the results do not depend on the machine or on
 //! the number of threads. The *cost* of a run is its number of events, times their [`event_cost`].
@@ -15,7 +15,7 @@ use crate::{
 
 /// The most runs that the experiments of one command repeat.
 pub(crate) const REPETITIONS_MAX: usize = 200;
-/// The highest cost of all added runs of one command. They take a few CPU seconds in a release build.
+/// The highest cost of all experiments of one command. They take a few CPU seconds in a release build.
 pub(crate) const COST_MAX: u64 = 40_000_000;
 /// A run is repeated only if the budget still has this many times the cost of the original run. The margin is needed
 /// because a changed run can have more events.
@@ -26,10 +26,10 @@ pub(crate) struct LeftOut;
 
 /// The runs and the cost that a command may still add.
 pub struct Budget<'a> {
-    pub(crate) threads: usize,
+    threads: usize,
     pub(crate) control: Control<'a>,
     repetitions_left: usize,
-    pub(crate) cost_left: u64,
+    cost_left: u64,
     /// The reason for the next experiments, for the progress.
     pub(crate) purpose: Repeating,
 }
@@ -99,8 +99,8 @@ impl<'a> Budget<'a> {
     }
 }
 
-/// Adds up the cost of some runs, stops them at a limit, and reports their progress.
-pub(crate) struct Meter<'a> {
+/// Adds up the cost of a run, stops it at a limit, and reports its progress.
+struct Meter<'a> {
     cost: AtomicU64,
     cost_max: u64,
     control: Control<'a>,
@@ -108,7 +108,7 @@ pub(crate) struct Meter<'a> {
 }
 
 impl<'a> Meter<'a> {
-    pub(crate) fn new(cost_max: u64, control: Control<'a>, progress: PlanProgress) -> Self {
+    fn new(cost_max: u64, control: Control<'a>, progress: PlanProgress) -> Self {
         Meter {
             cost: AtomicU64::new(0),
             cost_max,
@@ -118,12 +118,12 @@ impl<'a> Meter<'a> {
     }
 
     /// Returns the approximate cost so far, with that of the repetitions that confirm a bug.
-    pub(crate) fn cost(&self) -> u64 {
+    fn cost(&self) -> u64 {
         self.cost.load(Ordering::Relaxed)
     }
 
     /// Like [`run_unobserved`]. Returns `None` after an interrupt, or at the limit.
-    pub(crate) fn run(&self, cell: &Cell, seed: u64) -> Result<Option<RunRecord>, RunError> {
+    fn run(&self, cell: &Cell, seed: u64) -> Result<Option<RunRecord>, RunError> {
         (self.control.progress)(&self.progress);
         let step = WORK_PER_CHECK * event_cost(&cell.spec);
         let record = run_unobserved(cell, seed, &mut |_| {

@@ -1,28 +1,31 @@
 //! Tries further seeds in the replay of a user's test, because one seed can hide a failure that others have.
 //!
-//! All seeds that ran decide the verdict, as with `--seeds`. But the tables and files show only one of them: the first
-//! that failed, or else the first.
+//! Only a failure or an interrupt ends them early. All seeds that ran decide the verdict, as with `--seeds`. But the
+//! tables and files show only one of them: the one that failed, or else the first incomplete one, or else the first.
 
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use super::budget::{COST_MAX, Meter};
-use crate::{Budget, Cell, Plan, PlanProgress, Repeating, RunError, RunRecord, Seeds, parallel};
+use isrlab_sim::WORK_PER_CHECK;
+
+use super::run::event_cost;
+use crate::{
+    Cell, Control, Outcome, Plan, PlanProgress, Repeating, RunError, RunRecord, Seeds, parallel,
+    run_unobserved,
+};
 
 /// The default number of seeds of a test.
 pub(crate) const TEST_SEEDS: u64 = 20;
 
-/// The cost that further seeds may have. The rest of the budget is left for the experiments.
-const TRIAL_COST_MAX: u64 = COST_MAX / 4 * 3;
+/// Runs with this cost in all take about ten CPU seconds in a release build.
+const LONG_COST: u64 = 60_000_000;
 
 /// Why a [`SeedTrial`] ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TrialEnd {
     /// All seeds ran, and none failed.
     AllRan,
-    /// The last seed that ran has failed, or is incomplete.
+    /// The last seed that ran has failed.
     Failed,
-    /// The next seed did not fit into the [`Budget`]. That does not make the result incomplete.
-    OutOfBudget,
     /// The user interrupted the command.
     Interrupted,
 }
@@ -63,7 +66,7 @@ impl SeedTrial {
     pub fn run(
         plan: &Plan,
         first: impl IntoIterator<Item = Result<RunRecord, RunError>>,
-        budget: &mut Budget<'_>,
+        control: Control<'_>,
     ) -> Result<Option<Self>, RunError> {
         let Some(planned) = plan.trial else {
             return Ok(None);
@@ -75,8 +78,7 @@ impl SeedTrial {
 
         let mut runs = vec![first];
         if !has_failed(&runs[0]) {
-            let estimate = runs[0].iter().map(|run| run.cost).sum();
-            runs.extend(further_runs(plan, planned, estimate, budget)?);
+            runs.extend(further_runs(plan, planned, control)?);
         }
 
         let count = runs.len() as u64;
@@ -84,21 +86,24 @@ impl SeedTrial {
             TrialEnd::Failed
         } else if count == planned.count {
             TrialEnd::AllRan
-        } else if budget.control.is_stopped() {
-            TrialEnd::Interrupted
         } else {
-            TrialEnd::OutOfBudget
+            TrialEnd::Interrupted
         };
         let seeds = Seeds { count, ..planned };
         Ok(Some(SeedTrial { seeds, end, runs }))
     }
 
-    /// Returns the runs to show, one for each cell: those of the seed that failed, or else of the first.
+    /// Returns the runs to show, one for each cell: those of the seed that failed, or else of the first incomplete
+    /// seed, or else of the first.
     pub fn shown_runs(&self) -> &[RunRecord] {
-        match self.end {
-            TrialEnd::Failed => &self.runs[self.runs.len() - 1],
-            _ => &self.runs[0],
-        }
+        let mut seeds = self.runs.iter();
+        let shown = match self.end {
+            TrialEnd::Failed => seeds.next_back(),
+            TrialEnd::AllRan => seeds.find(|runs| outcome(runs).fails_command()),
+            // Another seed would have to run again for its events.
+            TrialEnd::Interrupted => None,
+        };
+        shown.unwrap_or(&self.runs[0])
     }
 
     /// Returns `plan` with the seed of the [shown runs](Self::shown_runs).
@@ -114,78 +119,82 @@ impl SeedTrial {
     }
 }
 
-/// Whether the runs of a seed fail the command, whatever other seeds show. An incomplete run does that too.
+/// Watches the first seed of a test, to know early whether all its seeds take long.
+#[derive(Debug, Default)]
+pub struct TrialLength {
+    cost: AtomicU64,
+}
+
+impl TrialLength {
+    /// Counts the events of `cell` between two cancellation checks. Returns `true` once: when the work so far shows
+    /// that the [further seeds](Plan::with_further_seeds) take long. That does not depend on the machine.
+    pub fn turns_long(&self, plan: &Plan, cell: &Cell) -> bool {
+        let Some(seeds) = plan.trial else {
+            return false;
+        };
+        let step = WORK_PER_CHECK * event_cost(&cell.spec) * seeds.count;
+        let before = self.cost.fetch_add(step, Ordering::Relaxed);
+        before < LONG_COST && before + step >= LONG_COST
+    }
+}
+
+/// Returns the outcome that the runs of one seed give the command, whatever other seeds show.
+fn outcome(runs: &[RunRecord]) -> Outcome {
+    Outcome::of(runs.iter().map(|run| run.outcome_among_seeds(&[])))
+}
+
+/// Whether a seed ends the trial. An incomplete seed does not, because a later one can still fail.
 fn has_failed(runs: &[RunRecord]) -> bool {
-    runs.iter()
-        .any(|run| run.outcome_among_seeds(&[]).fails_command())
+    outcome(runs).is_failure()
 }
 
-/// What a finished seed means for the later ones.
-#[derive(Clone, Copy, Default)]
-struct Finished {
-    cost: u64,
-    has_failed: bool,
-}
-
-/// Whether a seed runs after the `earlier` ones. `estimate` is its expected cost.
-fn may_follow(earlier: &[Finished], estimate: u64) -> bool {
-    let cost: u64 = earlier.iter().map(|seed| seed.cost).sum();
-    cost + estimate <= TRIAL_COST_MAX && !earlier.iter().any(|seed| seed.has_failed)
-}
-
-/// Returns the runs of each of the `planned` seeds after the first, up to the first failure or the end of the budget.
+/// Returns the runs of each of the `planned` seeds after the first, up to the first failure or an interrupt.
 fn further_runs(
     plan: &Plan,
     planned: Seeds,
-    estimate: u64,
-    budget: &mut Budget<'_>,
+    control: Control<'_>,
 ) -> Result<Vec<Vec<RunRecord>>, RunError> {
-    if !may_follow(&[], estimate) {
-        return Ok(Vec::new());
-    }
     let cells = (0..plan.cells()).map(|number| plan.prepare(number));
     let cells: Vec<Cell> = cells.collect::<Result<_, _>>()?;
     let seeds: Vec<u64> = planned.iter().skip(1).collect();
 
-    // A seed costs nothing until it has finished. So this only saves work, and the loop below decides.
-    let finished = Mutex::new(vec![Finished::default(); seeds.len()]);
-    let lock_finished = || finished.lock().expect("no run is done under the lock");
-    let threads = budget
-        .threads
-        .min((TRIAL_COST_MAX / estimate.max(1)) as usize);
-    let results = parallel(threads, seeds.len(), |index| {
-        if !may_follow(&lock_finished()[..index], estimate) {
+    // A failure or an error cancels only the later seeds, so the earliest one is found on any number of threads.
+    let last_needed = AtomicUsize::new(seeds.len());
+    let seeds_done = AtomicUsize::new(1);
+    let mut results = parallel(plan.threads, seeds.len(), |index| {
+        let keep_going = || {
+            (control.progress)(&PlanProgress {
+                runs: planned.count as usize,
+                runs_done: seeds_done.load(Ordering::Relaxed),
+                repeating: Some(Repeating::Seeds),
+                ..PlanProgress::default()
+            });
+            index <= last_needed.load(Ordering::Relaxed) && !control.is_stopped()
+        };
+        if !keep_going() {
             return Ok(None);
         }
-        let progress = PlanProgress {
-            runs: planned.count as usize,
-            runs_done: index + 1,
-            repeating: Some(Repeating::Seeds),
-            ..PlanProgress::default()
-        };
-        let meter = Meter::new(TRIAL_COST_MAX, budget.control, progress);
+
         let runs = cells.iter().map(|cell| {
-            let run = meter.run(cell, seeds[index]);
+            let run = run_unobserved(cell, seeds[index], &mut |_| keep_going());
             run.map_err(|error| plan.in_cell(cell.number, error))
         });
         let runs: Result<Option<Vec<_>>, _> = runs.collect();
+        let runs = runs.transpose();
 
-        lock_finished()[index] = Finished {
-            cost: meter.cost(),
-            has_failed: matches!(&runs, Ok(Some(runs)) if has_failed(runs)),
+        seeds_done.fetch_add(usize::from(runs.is_some()), Ordering::Relaxed);
+        let ends_trial = match &runs {
+            Some(Ok(runs)) => has_failed(runs),
+            Some(Err(_)) => true,
+            None => false,
         };
-        // An error counts only if its seed would also have run on one thread.
-        Ok(runs.transpose())
+        if ends_trial {
+            last_needed.fetch_min(index, Ordering::Relaxed);
+        }
+        Ok(runs)
     })?;
 
-    let finished = lock_finished();
-    let mut kept = Vec::new();
-    for (index, runs) in results.into_iter().enumerate() {
-        if !may_follow(&finished[..index], estimate) {
-            break;
-        }
-        budget.cost_left = budget.cost_left.saturating_sub(finished[index].cost);
-        kept.push(runs?);
-    }
-    Ok(kept)
+    // Other threads may have finished later seeds, which one thread would not have started.
+    results.truncate(last_needed.into_inner() + 1);
+    results.into_iter().collect()
 }

@@ -1,4 +1,4 @@
-//! What a repeated run takes from the budget for further seeds and experiments.
+//! What a repeated run takes from the budget for experiments.
 
 use isrlab_runner::{Plan, run_unobserved};
 use isrlab_scenarios::Scenario;

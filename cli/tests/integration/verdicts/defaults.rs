@@ -1,7 +1,12 @@
 //! The verdict of a command without options. The inputs are in `tests/defaults`.
 
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
+use serde_json::Value;
+
 use crate::cases::run_in;
-use crate::common::{Got, Lab};
+use crate::common::{Got, Lab, total};
 
 const FOLDER: &str = "cli/tests/defaults";
 
@@ -234,24 +239,99 @@ fn a_failover_that_can_wait_for_a_fetcher_is_incomplete() {
         .out_has("not-simulated.fetcher-wait");
 }
 
-/// Each seed has more than a million events, so 20 do not fit into the budget.
+/// Replays a file, and returns the JSON output, the manifest and standard error.
+#[track_caller]
+fn replay_with_files(lab: &Lab, arguments: &str, code: i32) -> (Value, Value, String) {
+    let line = format!("isrlab replay {arguments} --out o --force --format json");
+    let got = lab.run_line(&line).code(code);
+    (got.json(), lab.json("o/manifest.json"), got.err)
+}
+
+#[test]
+fn a_large_test_says_at_its_start_how_to_run_one_seed() {
+    let lab = Lab::with_files_of(FOLDER);
+    let mut command = lab.command(&["replay", "large-cluster.toml"]);
+    let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let note = lines.find(|line| line.as_ref().unwrap().contains("--seed 1"));
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(note.is_some());
+
+    let (_, _, err) = replay_with_files(&lab, "one-seed.toml", 1);
+    assert!(!err.contains("--seed"), "{err}");
+}
+
 #[test]
 #[ignore = "slow: .ci/run"]
-fn the_end_of_the_budget_is_named_and_is_not_incomplete() {
-    let lab = Lab::new();
-    lab.write(
-        "busy.toml",
-        "title = 't'\nduration = '100s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2, 3] }]
-        producer = [{ name = 'p', rate = '5000/s', acks = 1, linger.ms = 0 }]
-        expect = [{ that = 'the ISR stays', holds = 'isr_shrinks == 0' }]",
-    );
-    run_in(&lab, "replay busy.toml --out o")
-        .code(0)
-        .out_has("--seeds 20");
-    let seeds = lab.json("o/manifest.json")["seeds"]["count"]
-        .as_u64()
-        .unwrap();
-    assert!((2..20).contains(&seeds), "{seeds}");
+fn a_large_test_runs_its_seeds_until_one_fails() {
+    let lab = Lab::with_files_of(FOLDER);
+    let (results, manifest, _) = replay_with_files(&lab, "large-cluster.toml", 1);
+    assert_eq!(total(&results, "no outage over 20 s")["seed"], 3);
+    assert_eq!(manifest["seeds"]["count"], 3);
+}
+
+#[test]
+fn an_incomplete_seed_does_not_hide_a_later_failure() {
+    let lab = Lab::with_files_of(FOLDER);
+    let (results, _, _) = replay_with_files(&lab, "stop-at-incomplete.toml", 1);
+    let failed = &total(&results, "no outage over 10.4 s")["seed"];
+    let cut_short = &total(&results, "the run is long enough")["seed"];
+    assert!(cut_short.as_u64().unwrap() < failed.as_u64().unwrap());
+    assert_eq!(lab.rows("o/summary.csv")[0]["seed"], failed.to_string());
+}
+
+#[test]
+fn the_files_show_the_first_incomplete_seed_with_any_number_of_threads() {
+    let file = "stop-at-incomplete.toml";
+    let lab = edited_lab(file, "<= 10.4s", "<= 60s");
+    let [one, four] = [1, 4].map(|threads| {
+        let (results, manifest, _) =
+            replay_with_files(&lab, &format!("{file} --threads {threads}"), 3);
+        (results, manifest)
+    });
+    // The manifest has the checksum of each file.
+    assert_eq!(one, four);
+
+    let (results, manifest) = one;
+    let cut_short = total(&results, "the run is long enough")["seed"].to_string();
+    assert_ne!(cut_short, "1");
+    assert_eq!(lab.rows("o/summary.csv")[0]["seed"], cut_short);
+    assert_eq!(manifest["seeds"]["count"], 20);
+}
+
+#[test]
+fn one_fault_of_most_brokers_needs_the_voters_or_an_allow() {
+    let file = "all-brokers.toml";
+    replay_once(file).code(3);
+    replay_once(&format!("{file} --allow not-simulated.controller-loss")).code(0);
+    replay(&format!("{file} --set controller.voters=[1,2,3]")).code(1);
+
+    let crash = r#"kind = "crash", brokers = "all", at = "20s", restart.after = "20s""#;
+    for (fault, brokers, needs_voters) in [
+        ("kind = 'shutdown', brokers = [1, 2]", 3, true),
+        ("kind = 'power-loss', brokers = [1, 2, 3]", 5, true),
+        ("kind = 'disk-loss', brokers = [1, 2]", 3, true),
+        ("kind = 'pause', brokers = 'all', for = '5s'", 3, true),
+        ("kind = 'partition', from = [1, 2], for = '5s'", 3, true),
+        ("kind = 'crash', brokers = [1, 2]", 4, false),
+        (
+            "kind = 'partition', from = [1, 2], to = [3], for = '5s'",
+            3,
+            false,
+        ),
+        ("kind = 'rolling-restart', restart.after = '1s'", 3, false),
+    ] {
+        let lab = edited_lab(file, crash, &format!("{fault}, at = '5s'"));
+        let options =
+            format!("--set brokers={brokers} --duration 12s --seed 1 --no-files --format json");
+        let results = lab
+            .run_line(&format!("isrlab replay {file} {options}"))
+            .json();
+        let mut checks = results["checks"].as_array().expect(fault).iter();
+        let asks = checks.any(|total| total["check"]["id"]["not-simulated"] == "controller-loss");
+        assert_eq!(asks, needs_voters, "{fault}");
+    }
 }
 
 #[test]

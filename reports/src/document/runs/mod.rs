@@ -29,9 +29,7 @@ mod worst;
 
 use isrlab_protocol::profile::Fix;
 use isrlab_runner::folder::{Folder, REPORT_FILE};
-use isrlab_runner::{
-    CheckId, CheckKind, Fact, Finding, Gap, Observed, Plan, PlanResults, TrialEnd, VERSION,
-};
+use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Gap, Observed, Plan, PlanResults, VERSION};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 pub use real::reproduction;
@@ -530,19 +528,14 @@ fn replaced_faults(results: &PlanResults) -> Option<String> {
     })
 }
 
-/// Says that a test has fewer seeds than usual, and how to run them all.
+/// Says that only one seed of a test has run, as in the playground.
 fn missing_seeds(results: &PlanResults) -> Option<String> {
     let planned = results.plan.trial?.count;
-    match &results.trial {
-        Some(trial) if trial.end == TrialEnd::OutOfBudget => Some(format!(
-            "Only {} of {planned} seeds ran, because these runs are large. --seeds {planned} runs them all.",
-            trial.seeds.count
-        )),
-        None if results.is_complete() => Some(format!(
+    (results.trial.is_none() && results.is_complete()).then(|| {
+        format!(
             "This shows one seed. The command isrlab replay tries {planned} seeds of this test, so its verdict can differ."
-        )),
-        _ => None,
-    }
+        )
+    })
 }
 
 /// States that simulated runs are deterministic.

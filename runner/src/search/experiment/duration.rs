@@ -1,5 +1,5 @@
 //! Finds a longer `--duration` for runs that were cut short, which means that they ended before the cluster had
-//! settled. A duration is suggested only after all runs have been repeated with it.
+//! settled. A duration is suggested only after the runs have been repeated with it.
 
 use itertools::Itertools;
 
@@ -85,7 +85,7 @@ impl PlanResults {
         }
         for result in budget.run(others, first_run.cost) {
             match result {
-                // A further seed that exceeds the budget would not run with that duration either.
+                // The seeds of a large test exceed the budget. Advice that fits those that ran is better than none.
                 Err(_) if plan.trial.is_some() && !budget.control.is_stopped() => {}
                 result => {
                     if result.ok()??.is_cut_short() {
