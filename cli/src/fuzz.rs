@@ -1,6 +1,6 @@
 //! `isrlab fuzz`: runs random scenarios, and saves an example of each failure that it finds.
 //!
-//! A search ends after a number of seeds, or else after a *budget* of wall time. [`Fuzzer`] does the search itself.
+//! A search ends after a number of seeds, unless the user gives it a *budget* of wall time. [`Fuzzer`] does the search itself.
 
 use std::time::Duration;
 
@@ -21,18 +21,23 @@ use crate::progress::{BAR, Display, with_progress};
 use crate::scenario::{apply, print_notes_for};
 use crate::{examples, interrupt};
 
+/// The default number of seeds for random clusters. They take about a CPU minute.
+const RANDOM_CLUSTER_SEEDS: u64 = 10_000;
+/// The default for the user's cluster, which can have a much higher load.
+const OWN_CLUSTER_SEEDS: u64 = 1_000;
+
 #[derive(Debug, Args)]
 #[command(
     mut_arg("scenario", |arg| arg.required(false).help("Apply random faults to the cluster of this built-in scenario or file [default: random clusters of the newest Kafka version]")),
     mut_arg("duration", |arg| arg.help("Virtual time in which faults start. A fault that repeats or waits for an event can start later [default: the scenario's]")),
 )]
 pub(crate) struct FuzzArgs {
-    /// Number of random runs under each profile; the same number gives the same results
+    /// Number of random runs under each profile; the same number gives the same results [default: 1,000 for a scenario, and 10,000 without]
     #[arg(long, value_name = "N", conflicts_with = "budget", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
-    /// Search for this much wall time, such as 30s or 5m. If it ends during the classic faults, the search is incomplete. Minimising the examples takes extra time
-    #[arg(long, value_name = "DURATION", default_value = "1m")]
-    budget: SimDuration,
+    /// Search for this much wall time instead, such as 30s or 5m. If it ends during the classic faults, the search is incomplete. Minimising the examples takes extra time
+    #[arg(long, value_name = "DURATION")]
+    budget: Option<SimDuration>,
     #[command(flatten)]
     run: RunArgs,
     /// Search under every profile
@@ -73,17 +78,20 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
         args.run.output.note(&format!("note: {LIVENESS_ADVICE}"));
     }
 
-    if args.remote.on.is_some() && args.seeds.is_none() {
+    if args.remote.on.is_some() && args.budget.is_some() {
         let reason = "--on needs --seeds, because a budget cannot be split between machines";
         return Err(RunError::refused(reason).into());
     }
 
-    // With a budget, `Fuzzer::new` replaces the number of seeds.
-    let plan = args.run.plan(scenario, args.seeds.unwrap_or(1));
-    let budget = match args.seeds {
-        Some(_) => None,
-        None => Some(Duration::from_millis(args.budget.as_millis())),
+    let default_seeds = match input.scenario {
+        Some(_) => OWN_CLUSTER_SEEDS,
+        None => RANDOM_CLUSTER_SEEDS,
     };
+    // With a budget, `Fuzzer::new` replaces the number of seeds.
+    let plan = args.run.plan(scenario, args.seeds.unwrap_or(default_seeds));
+    let budget = args
+        .budget
+        .map(|budget| Duration::from_millis(budget.as_millis()));
     let shrinking = if args.no_shrink {
         Shrinking::Off
     } else {

@@ -52,7 +52,7 @@ pub(crate) enum Show {
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
 pub(crate) struct SearchOptions {
-    /// Stop each search after this many distinct states. Each then uses one thread [default: none; in `cluster`, 400,000 once a violation fails the check]
+    /// Stop each search after this many distinct states. Each then uses one thread [default: none; without --timeout, 10,000,000 for your own ISR rule and 1,000,000 in `explore`; in `cluster`, 400,000 once a violation fails the check]
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
     /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB [default and maximum: half of what is free]

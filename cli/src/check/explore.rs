@@ -31,8 +31,9 @@ const HEADERS_MAX: usize = 16;
 /// The proxy forwards no request bodies, so it accepts none.
 const BODY_BYTES_MAX: usize = 0;
 
-/// The default of `--timeout`. A model that is too large to search can still be explored by hand.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
+/// The limit on each search without `--max-states` and `--timeout`. A model that is too large to search can still be
+/// explored by hand.
+const STATES_MAX: u64 = 1_000_000;
 
 /// Replaces the page's function of the same name, which calls every state safe that is not on the one counterexample
 /// that it knows. [`Page::add_results`] supplies its first argument.
@@ -47,7 +48,10 @@ function getPropertyForState([expectation, name, counterexample, isViolated], pa
 pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request(&args.options.search)?;
     request.check.stops_at_counterexample = true;
-    request.check.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
+    let limits = &mut request.check.limits;
+    if limits.timeout.is_none() {
+        limits.max_states.get_or_insert(STATES_MAX);
+    }
 
     let listener = listen(args.options.port)?;
     let address = listener.address;

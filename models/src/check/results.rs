@@ -156,6 +156,9 @@ pub struct ModelCell {
     /// The verdict is then `Inconclusive`.
     #[serde(rename = "unconfirmed")]
     pub is_unconfirmed: bool,
+    /// The number of replicas in the search, if the user's rule reads that number.
+    #[serde(skip)]
+    pub(crate) counted_replicas: Option<u8>,
     /// The exact bound, for properties that are about one: a number or `unbounded`.
     pub value: Option<String>,
     /// The unit of a finite `value`: `ms` or `removals`.
@@ -210,6 +213,7 @@ impl ModelCell {
             kind: request.kind_of(&property.name, property.kind),
             verdict: property.verdict,
             is_unconfirmed: false,
+            counted_replicas: None,
             excuse: None,
             is_expected: request.expects(&property.name, &comparison),
             value: None,

@@ -163,7 +163,7 @@ fn a_limit_of_memory_makes_it_inconclusive() {
     assert!(out.contains("stopped (memory)"), "{out}");
 }
 
-/// Lifts the default time limit, so that no result depends on the speed of the machine.
+/// Lifts the default limit on states, which the largest searches here must not depend on.
 const PATIENT: &str = "isrlab check isr --timeout 1h";
 
 /// Saves the second search of a rule that has durations of its own.

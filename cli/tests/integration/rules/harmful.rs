@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::common::{Lab, root};
 
-/// Lifts the default time limit, so that no result depends on the speed of the machine.
+/// Lifts the default limit on states, which the largest searches here must not depend on.
 pub(crate) const CHECK: &str = "isrlab check isr --timeout 1h";
 
 /// Returns a folder with the files of `cli/tests/rules`.
@@ -678,4 +678,37 @@ fn a_search_with_a_rule_has_all_fixes_and_its_examples_keep_them() {
     let example = names.iter().find(|name| name.ends_with(".found.toml"));
     let text = lab.read(&format!("found/{}", example.unwrap()));
     assert!(text.contains("fixed = [\"all\"]"), "{text}");
+}
+
+/// A rule whose largest search has 9 million states.
+const LARGE_RULE: &str = "joins = 'base && since_isr_change >= 2s'";
+
+#[test]
+fn a_limit_on_states_gives_the_same_result_on_any_number_of_threads() {
+    let lab = Lab::new();
+    lab.write("mine.toml", LARGE_RULE);
+    let [one, four] = [1, 4].map(|threads| {
+        let options = format!("--max-states 1000 --threads {threads} --format json");
+        let got = lab.run_line(&format!("isrlab check isr --rule mine.toml {options}"));
+        got.code(3).json()
+    });
+    assert_eq!(one, four);
+}
+
+/// On two cores, each check takes minutes.
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_default_limit_counts_states_and_not_time() {
+    let lab = Lab::new();
+    lab.write("mine.toml", LARGE_RULE);
+    let line = "isrlab check isr --rule mine.toml --format json";
+    lab.run_line(line).code(0);
+
+    let larger = format!("{line} --followers 2 --set replica.lag.time.max.ms=30s");
+    let results = lab.run_line(&larger).code(3).json();
+    let reports = results["reports"].as_array().unwrap().iter();
+    let stopped: Vec<_> = reports
+        .filter_map(|report| report["stopped"].as_str())
+        .collect();
+    assert!(stopped.contains(&"max-states") && !stopped.contains(&"timeout"));
 }

@@ -252,6 +252,7 @@ impl Finding {
         ModelCell {
             excuse: self.excuse(request),
             is_unconfirmed: self.is_unconfirmed,
+            counted_replicas: setting.counts_replicas().then(|| setting.replicas()),
             value,
             unit,
             ..ModelCell::new(

@@ -17,7 +17,6 @@ mod summary;
 mod table;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use itertools::{Itertools, chain};
 
@@ -34,8 +33,9 @@ use super::setting::Setting;
 use crate::check::{CheckRequest, ModelFamily, SearchResults, SearchRunner};
 use crate::error::CheckError;
 
-/// The time for the user's own rules and invariants, without `--timeout` and `--max-states`.
-const OWN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The most states in one search of the user's own rule or invariant, without `--timeout` and `--max-states`.
+/// Such a search takes about a minute and 2 GB. A limit on the time would give another verdict on a busy machine.
+const OWN_STATES_MAX: usize = 10_000_000;
 
 /// The check of this model.
 pub static CHECK: ModelFamily = ModelFamily {
@@ -76,14 +76,14 @@ pub(crate) fn search_all(
         .map(|(_, own)| Arc::new(RuleCoverage::new(own)))
         .collect();
     let has_limit = limits.timeout.is_some() || limits.max_states.is_some();
-    let own_timeout = if has_limit { None } else { Some(OWN_TIMEOUT) };
+    let own_states_max = (!has_limit).then_some(OWN_STATES_MAX);
     let mut plan = SearchPlan::new(
         request,
         options,
         &settings,
         &counters,
         &coverage,
-        own_timeout,
+        own_states_max,
     );
     plan.run(search)?;
     plan.drop_settled();
@@ -94,7 +94,7 @@ pub(crate) fn search_all(
         results.warnings = gap::hints(&plan.tasks, request, &search.remaining_budget());
         results
             .warnings
-            .extend(summary::warnings(&plan.tasks, own_timeout));
+            .extend(summary::warnings(&plan.tasks, own_states_max));
         summary::describe_settings(&settings, options, results);
     }
     let built_in = settings

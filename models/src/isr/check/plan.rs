@@ -15,7 +15,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::{Duration, Instant};
 
 use isrlab_checker::{Limits, PropertyKind, Report, StopReason, Verdict};
 use itertools::{Itertools, chain, iproduct};
@@ -91,7 +90,7 @@ enum Priority {
 enum Pass {
     /// Stops each search at [`SMALL_STATES`].
     Small,
-    /// Repeats the unfinished searches without that limit.
+    /// Repeats the unfinished searches with a much higher limit, or none.
     Large,
 }
 
@@ -104,6 +103,8 @@ pub(super) struct Task {
     pub findings: Vec<Finding>,
     /// Whether the search was left out or left unfinished, because its rule had failed.
     is_skipped: bool,
+    /// Whether the search has reached the default limit on its states.
+    pub is_too_large: bool,
 }
 
 impl Task {
@@ -114,6 +115,7 @@ impl Task {
             report: None,
             findings: Vec::new(),
             is_skipped: false,
+            is_too_large: false,
         }
     }
 
@@ -191,8 +193,8 @@ pub(super) struct SearchPlan<'a> {
     counters: &'a [&'static Counter],
     /// Records which comparisons of the user's rules the searches test.
     coverage: &'a [Arc<RuleCoverage>],
-    /// The end of the default time for the user's own rules and invariants.
-    own_deadline: Option<Instant>,
+    /// The default limit on the states of a search of the user's own rules and invariants.
+    own_states_max: Option<usize>,
     pub tasks: Vec<Task>,
 }
 
@@ -204,7 +206,7 @@ impl<'a> SearchPlan<'a> {
         settings: &[Setting],
         counters: &'a [&'static Counter],
         coverage: &'a [Arc<RuleCoverage>],
-        own_timeout: Option<Duration>,
+        own_states_max: Option<usize>,
     ) -> Self {
         let mut tasks = Vec::new();
         for setting in settings {
@@ -225,7 +227,7 @@ impl<'a> SearchPlan<'a> {
             options,
             counters,
             coverage,
-            own_deadline: own_timeout.map(|timeout| Instant::now() + timeout),
+            own_states_max,
             tasks,
         }
     }
@@ -267,7 +269,11 @@ impl<'a> SearchPlan<'a> {
             );
             for (index, result) in due.into_iter().zip(results) {
                 let (report, findings) = result?;
-                self.tasks[index].update(report, findings);
+                let has_limit =
+                    pass == Pass::Large && self.states_max(&self.tasks[index]).is_some();
+                let task = &mut self.tasks[index];
+                task.is_too_large = has_limit && report.stopped == Some(StopReason::MaxStates);
+                task.update(report, findings);
             }
 
             if self.request.stops_at_counterexample
@@ -299,14 +305,17 @@ impl<'a> SearchPlan<'a> {
             self.tasks[index].is_skipped = is_skipped;
             let task = &self.tasks[index];
             if !is_skipped && !self.counters_of(task).is_empty() {
-                due.push(index);
+                // The check is already incomplete, and each further large search would take as long.
+                if pass == Pass::Small || !self.has_reached_limit(task) {
+                    due.push(index);
+                }
             } else if let Some(report) = &mut self.tasks[index].report {
                 // Unlike a limit, this reason does not make the check incomplete: see `ModelCheckResults::reached_limit`.
                 report.stopped = Some(StopReason::Found);
             }
         }
 
-        // The user's own searches come first, because only they have a default time limit.
+        // The user's own searches come first, so that the others cannot use up a `--timeout`.
         // (`false` sorts first.) The other keys put small searches before large ones.
         due.sort_by_key(|&index| {
             let setting = &self.tasks[index].setting;
@@ -319,6 +328,18 @@ impl<'a> SearchPlan<'a> {
             )
         });
         due
+    }
+
+    /// Returns the default limit on the states of a task, if it has one.
+    fn states_max(&self, task: &Task) -> Option<usize> {
+        self.own_states_max
+            .filter(|_| task.setting.custom.is_some())
+    }
+
+    /// Whether an earlier search of the same rule and invariant has reached the default limit.
+    fn has_reached_limit(&self, task: &Task) -> bool {
+        let mut too_large = self.tasks.iter().filter(|other| other.is_too_large);
+        too_large.any(|other| other.setting.subject() == task.setting.subject())
     }
 
     /// Whether a task has not run, has reached a limit on its size, or has a new violation to confirm.
@@ -414,13 +435,6 @@ impl<'a> SearchPlan<'a> {
         states: &AtomicU64,
     ) -> Result<(Report, Vec<Finding>), CheckError> {
         let setting = &task.setting;
-        let mut limits = limits.clone();
-        if let Some(deadline) = self.own_deadline
-            && setting.custom.is_some()
-        {
-            limits.timeout = Some(deadline.saturating_duration_since(Instant::now()));
-        }
-
         let confirms = matches!(task.role, Role::Confirms(_));
         let is_enough = |findings: &[Finding]| {
             let all_violated = findings
@@ -441,13 +455,13 @@ impl<'a> SearchPlan<'a> {
             },
             max_states: match pass {
                 Pass::Small => SMALL_STATES,
-                Pass::Large => usize::MAX,
+                Pass::Large => self.states_max(task).unwrap_or(usize::MAX),
             },
             is_enough: &is_enough,
         };
 
         analysis
-            .run(&SearchBudget::new(&limits, Some(states)))
+            .run(&SearchBudget::new(limits, Some(states)))
             .map_err(|mismatch| CheckError::Contradiction(format!("{setting}: {mismatch}")))
     }
 

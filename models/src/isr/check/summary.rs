@@ -6,15 +6,14 @@
 //! "The ticket" is KAFKA-4485. A *survey* is a check in which the user has selected no profile or bound. A *subject* is
 //! a rule, alone or with one of the user's invariants.
 
-use std::time::Duration;
-
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_protocol::IsrProfile::{self, *};
+use isrlab_scenarios::RULE_TRIAL;
 use isrlab_sim::spec::invariant::StateQuantity;
 use itertools::{Itertools, chain};
 
 use super::plan::Task;
-use super::table::clusters;
+use super::table::{MAX_REPLICAS, clusters};
 use crate::check::summary::{ISR, enforced, passing, profiles_with};
 use crate::check::{Glossary, ModelCheckResults, ProfileResult, SearchResults};
 use crate::isr::counter::Counter;
@@ -149,10 +148,18 @@ fn unconfirmed(results: &ModelCheckResults) -> impl Iterator<Item = String> {
             );
         }
 
-        let reason = if results.trace(cell).is_some() {
-            "The search found that only with hidden followers, which can do more than real ones. --followers checks only a small cluster"
-        } else {
-            "In the steps that the search found, a slow follower reads more records than were appended"
+        let reason = match (results.trace(cell), cell.counted_replicas) {
+            (Some(_), Some(replicas)) => &format!(
+                "The search found that only with hidden followers, in a cluster of {replicas} replicas. The rule \
+                 reads the number of replicas, but the search cannot raise the real ones above 3, and {RULE_TRIAL} \
+                 has no more. Try the rule with {MAX_REPLICAS} replicas"
+            ),
+            (Some(_), None) => {
+                "The search found that only with hidden followers, which can do more than real ones. --followers checks only a small cluster"
+            }
+            (None, _) => {
+                "In the steps that the search found, a slow follower reads more records than were appended"
+            }
         };
         let advice = if LIVENESS.into_iter().any(is_about) {
             LIVENESS_ADVICE
@@ -184,7 +191,7 @@ fn failure(results: &ModelCheckResults, rule: &str) -> Option<String> {
 }
 
 /// Warns of events that a model leaves out, and of searches that did not finish.
-pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec<String> {
+pub(super) fn warnings(tasks: &[Task], default_states_max: Option<usize>) -> Vec<String> {
     let mut lines = coverage_warnings(tasks);
 
     let is_skipped =
@@ -194,7 +201,7 @@ pub(super) fn warnings(tasks: &[Task], default_timeout: Option<Duration>) -> Vec
             .push("Large searches were skipped after a violation. --all finishes them.".to_owned());
     }
 
-    lines.extend(unfinished_warning(tasks, default_timeout));
+    lines.extend(unfinished_warning(tasks, default_states_max));
     lines
 }
 
@@ -231,7 +238,7 @@ fn needs_two_followers(setting: &Setting) -> bool {
 }
 
 /// Names the user's rules and invariants whose searches have reached a limit, and says how to finish them.
-fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Option<String> {
+fn unfinished_warning(tasks: &[Task], default_states_max: Option<usize>) -> Option<String> {
     let stopped = tasks.iter().filter(|task| {
         let is_limited = !matches!(
             task.stop_reason(),
@@ -247,13 +254,11 @@ fn unfinished_warning(tasks: &[Task], default_timeout: Option<Duration>) -> Opti
         return None;
     }
 
-    let timed_out = tasks
-        .iter()
-        .any(|task| task.stop_reason() == Some(StopReason::Timeout));
-    let limit = match default_timeout {
-        Some(timeout) if timed_out => {
-            format!(" The default limit is {timeout:?}; --timeout 10m lifts it.")
-        }
+    let is_too_large = tasks.iter().any(|task| task.is_too_large);
+    let limit = match default_states_max {
+        Some(states) if is_too_large => format!(
+            " The default limit is {states} states in one search; --max-states or --timeout replaces it."
+        ),
         _ => String::new(),
     };
 
