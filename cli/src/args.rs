@@ -70,7 +70,7 @@ pub(crate) struct GateArgs {
     #[arg(long, value_name = "NAME", help_heading = "Exit code")]
     require: Vec<String>,
     /// Accept violations of this property; repeatable. Simulations also take a cause, such as cleared-elr,
-    /// PROPERTY:CAUSE, the name of an unused setting, or `brokers` or `controllers` if their files are missing.
+    /// PROPERTY:CAUSE, the name of an unused setting or part, a kind of parts such as unused.topics, or `brokers` or `controllers` if their files are missing.
     /// `--allow all --require NAME` checks one property alone
     #[arg(long, value_name = "NAME", help_heading = "Exit code")]
     allow: Vec<String>,

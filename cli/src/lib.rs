@@ -48,7 +48,7 @@ pub mod check {
     pub use isrlab_runner::{
         Check, CheckId, CheckKind, CheckTotal, Excuse, ExitCode, Fact, Foreseen, Gap,
         InvariantFacts, Margin, Measurement, Observation, Observed, Outcome, Side, Status,
-        Violation,
+        Violation, Void, VoidedRuns,
     };
 }
 

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::explanation::advice;
 use crate::group::grouped;
 use crate::human::{counted, joined};
-use crate::wording::{clause, evidence};
+use crate::wording::{clause, evidence, left_out};
 
 /// GitHub shows no more than ten errors and ten warnings of a step.
 const SHOWN_MAX: usize = 10;
@@ -56,8 +56,7 @@ pub fn write_junit(
 
     let checks = checks
         .iter()
-        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort))
-        .filter(|total| !total.check.is(Fact::RunsWithAllowedViolation));
+        .filter(|total| total.check.kind != CheckKind::Harm && !total.check.is(Fact::RunsCutShort));
     for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
         // A check about the whole command has no profile.
         let profile = if profile.is_empty() {
@@ -134,6 +133,7 @@ fn message(total: &CheckTotal) -> String {
         let run = joined(&total.fault, ", ", &format!("seed {seed}"));
         message += &format!(" ({run})");
     }
+    message = joined(&message, "; ", &left_out([total]));
     for (label, text) in advice(&total.check)
         .into_iter()
         .filter(|(label, _)| !label.is_detail())
@@ -169,7 +169,7 @@ fn test_case(class: &str, name: String, total: &CheckTotal) -> TestCase {
     let mut test = TestCase::new(name, status);
     test.set_classname(class).set_time(Duration::ZERO);
     let is_answer = total.check.result == Observed::Noted || total.check.is(Fact::ThresholdKnown);
-    if total.check.excuse.is_some() || is_answer {
+    if total.check.excuse.is_some() || total.left_out.is_some() || is_answer {
         test.set_system_out(message(total));
     } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
         test.set_system_out(counted(total.runs, "run"));

@@ -32,6 +32,8 @@ pub(crate) enum Label {
     Got,
     /// The runs that have a finding, or that left a check untested.
     When,
+    /// The runs that a check has left out.
+    Runs,
     /// The cause of a violation, or the reason why a check was not tested.
     Why,
     /// Another violation with the same cause.
@@ -54,6 +56,7 @@ impl Label {
             Label::Says => "says",
             Label::Got => "got",
             Label::When => "when",
+            Label::Runs => "runs",
             Label::Why => "why",
             Label::Also => "also",
             Label::Try => "try",

@@ -8,7 +8,10 @@ use isrlab_protocol::formula::{Formula, MirrorFormula};
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::timestamp::{TimestampPolicy, TimestampType};
 use isrlab_runner::estimates::{ConfidenceInterval, Difference, INTERVAL_SEEDS_MIN, Possible};
-use isrlab_runner::{Check, CheckKind, Excuse, Measurement, Observed, Side, Statistic, Violation};
+use isrlab_runner::{
+    Check, CheckKind, CheckTotal, Excuse, Measurement, Observed, Side, Statistic, Violation,
+    VoidedRuns,
+};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::{MetricUnit, OverSeeds};
@@ -358,7 +361,7 @@ pub(crate) fn clause(check: &Check) -> String {
 /// Returns the words that follow the [`subject`], with a leading space. Some kinds of checks need none.
 fn verb(check: &Check) -> &'static str {
     use {CheckKind::*, Observed::*};
-    match (check.kind, check.result, check.excuse) {
+    match (check.kind, check.counted_result(), check.excuse) {
         (Start | Completion | Premise | Settling | Harm | UncoveredHarm, ..) | (_, Noted, _) => "",
         (Fault, Held, _) => " happened",
         (Fault, ..) => " never happened",
@@ -377,6 +380,16 @@ fn verb(check: &Check) -> &'static str {
         (Expectation | SelfCheck, ..) => " failed",
         _ => " is violated",
     }
+}
+
+/// Says how many runs of a search the `totals` of a check leave out, and why; empty if they leave out none.
+pub(crate) fn left_out<'a>(totals: impl IntoIterator<Item = &'a CheckTotal>) -> String {
+    let counts = totals.into_iter().filter_map(|total| total.left_out);
+    let Some(VoidedRuns { runs, voided_by }) = VoidedRuns::sum(counts) else {
+        return String::new();
+    };
+    let runs = human::plural(runs, "run was", "runs were");
+    format!("{runs} left out ({})", voided_by.clause())
 }
 
 /// Returns the words before the time of a violation. Two properties are checked later than they fail.
@@ -420,6 +433,8 @@ pub(crate) fn withdrawn_promise(check: &Check) -> String {
 fn plain_evidence(check: &Check) -> String {
     if check.is_required_but_false() {
         format!("it was false, but {}", check.evidence)
+    } else if let Some(void) = check.void() {
+        human::joined(void.clause(), "; ", &check.evidence)
     } else {
         check.evidence.clone()
     }
@@ -428,7 +443,11 @@ fn plain_evidence(check: &Check) -> String {
 /// Like [`evidence`], for people: it has rounded times, and no cause.
 pub(crate) fn observed(check: &Check) -> String {
     if let Some(value) = &check.measurement {
-        return measurement(value, &check.name, Among::OneRun);
+        let value = measurement(value, &check.name, Among::OneRun);
+        return match check.void() {
+            Some(void) => format!("{}; got {value}", void.clause()),
+            None => value,
+        };
     }
 
     let place = check.violation.as_ref();

@@ -41,7 +41,7 @@ pub use expect::{
     Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Margin, Measurement,
     RunCondition, Side,
 };
-pub use file::part::{ScenarioPart, Subject};
+pub use file::part::{PartKind, ScenarioPart, Subject};
 pub use file::schema::schema;
 pub use kafka::safeguard::Safeguard;
 pub use kafka::versions::versions_with;

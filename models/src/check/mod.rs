@@ -166,16 +166,15 @@ impl CheckRequest {
 
     /// Whether a violation of a property fails the command. `is_listed` says that a table expects or excuses it.
     pub(crate) fn fails_on(&self, property: &str, kind: PropertyKind, is_listed: bool) -> bool {
-        let kind = self.kind_of(property, kind);
-        let result = Observed::Violated(results::foreseen(kind, is_listed));
-        let violation = results::observe(property, kind, result, "");
-        judge(&violation, &self.policy()).outcome.is_failure()
+        fails_under(&self.policy(), property, kind, is_listed)
     }
 
-    /// Returns the kind that a property has under this request.
+    /// Returns the kind as which a property is shown and searched: a guarantee if [`judge`] fails on its violation,
+    /// `--allow` aside. Its observations keep the model's own `kind`.
     pub(crate) fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
-        let is_forbidden_loss = self.strictness().is_test() && kind == PropertyKind::AllowedLoss;
-        if self.gate.requires(property) || is_forbidden_loss {
+        let mut policy = self.policy();
+        policy.gate.allow.clear();
+        if fails_under(&policy, property, kind, false) {
             PropertyKind::Guarantee
         } else {
             kind
@@ -204,6 +203,13 @@ impl CheckRequest {
         }
         Ok(results)
     }
+}
+
+/// Like [`CheckRequest::fails_on`], under any `policy`.
+fn fails_under(policy: &Policy, property: &str, kind: PropertyKind, is_listed: bool) -> bool {
+    let result = Observed::Violated(results::foreseen(is_listed));
+    let violation = results::observe(property, kind, result, "");
+    judge(&violation, policy).outcome.is_failure()
 }
 
 /// Searches the models, and adds their cells and sentences to `results`. Fails if the request names an unknown property.

@@ -226,19 +226,14 @@ impl ModelCell {
             scenario,
         }
     }
-
-    /// Returns whether a violation is known: it is stored or listed, or the model does not promise the property.
-    fn foreseen(&self) -> Foreseen {
-        foreseen(self.kind, self.is_expected || self.excuse.is_some())
-    }
 }
 
 /// Says whether a violation was known before the search. `is_listed` says that a table expects or excuses it.
-pub(super) fn foreseen(kind: PropertyKind, is_listed: bool) -> Foreseen {
-    if kind == PropertyKind::Guarantee && !is_listed {
-        Foreseen::No
-    } else {
+pub(super) fn foreseen(is_listed: bool) -> Foreseen {
+    if is_listed {
         Foreseen::Expected
+    } else {
+        Foreseen::No
     }
 }
 
@@ -522,20 +517,23 @@ impl ModelCheckResults {
             return Observation::violated(CheckId::Stored(property), evidence);
         }
 
-        let statement = &self.property(cell).statement;
+        let PropertyReport {
+            statement, kind, ..
+        } = self.property(cell);
+        let foreseen = foreseen(cell.is_expected || cell.excuse.is_some());
         let violated = match cell.excuse {
             Some(reason) => format!("{statement} (known violation: {reason})"),
             None => statement.clone(),
         };
         let untested = Observed::NotTested(Gap::Premise);
         let (result, evidence) = match cell.verdict {
-            Verdict::Violated => (Observed::Violated(cell.foreseen()), &*told(violated)),
+            Verdict::Violated => (Observed::Violated(foreseen), &*told(violated)),
             Verdict::Holds => (Observed::Held, ""),
             Verdict::NotTested => (untested, ""),
             Verdict::Inconclusive if cell.is_unconfirmed => (untested, UNCONFIRMED),
             Verdict::Inconclusive => (untested, "the search ended early"),
         };
-        observe(&property, cell.kind, result, evidence)
+        observe(&property, *kind, result, evidence)
     }
 
     /// Whether the settings or `--allow` permit a violation of this property.

@@ -1,7 +1,7 @@
 //! `worst.csv`, which has the runs of `isrlab worst`.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{CheckKind, RunError, RunRecord};
+use isrlab_runner::{CheckKind, Outcome, RunError, RunRecord};
 use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -66,7 +66,9 @@ impl<'a> WorstTable<'a> {
         };
 
         let identity = self.identity.fields(Some(record.cell), Some(record.seed));
-        let summary = SummaryRow::new(record, record.outcome(), &self.omitted);
+        // Other runs test the checks that leave this one out.
+        let counted = record.checks.iter().filter(|check| check.void().is_none());
+        let summary = SummaryRow::new(record, Outcome::of(counted), &self.omitted);
         self.file.push((&identity, row, summary))
     }
 

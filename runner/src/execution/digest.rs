@@ -78,5 +78,5 @@ impl FailedRuns {
 /// that prevents the fault has not shown that it helps.
 pub(crate) fn lacks_test(check: &Check) -> bool {
     check.result != Observed::NotTested(Gap::Records)
-        && matches!(check.outcome, Outcome::Skipped | Outcome::Incomplete)
+        && matches!(check.outcome(), Outcome::Skipped | Outcome::Incomplete)
 }

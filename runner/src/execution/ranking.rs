@@ -174,7 +174,7 @@ impl RankedRun {
         let checks = record.checks.iter();
         let failed = checks
             .clone()
-            .filter(|check| check.outcome == Outcome::Failed);
+            .filter(|check| check.outcome() == Outcome::Failed);
         let is_tolerated = |cause: &Cause| failed.clone().all(|check| check.cause != Some(*cause));
         let excused = checks.clone().filter(|check| is_unpromised(check));
         let excused = excused.filter_map(|check| check.cause).filter(is_tolerated);

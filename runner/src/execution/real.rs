@@ -2,7 +2,7 @@
 //!
 //! A scenario can expect a bug, but a real build of Kafka may have the fix. So an expectation must not fail because
 //! the build did too well. To find those expectations, each is also evaluated on an *ideal* run, which has no harm.
-//! For example, `records_lost >= 1` fails on the ideal run too, so its failure on real brokers is skipped.
+//! For example, `records_lost >= 1` fails on the ideal run too, so its failure on real brokers is void.
 
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::{Expectation, ExpectationObserver, ExpectationStatus};
@@ -16,7 +16,7 @@ use crate::execution::evaluate::of_expectation;
 use crate::execution::results::no_run_uses;
 use crate::{
     Cell, Check, CheckId, CheckKind, FinishedRun, Gap, Observation, Observed, Outcome, Plan,
-    PlanResults, RunRecord, Source, Stop,
+    PlanResults, RunRecord, Source, Stop, Void,
 };
 
 /// The reason why a real run has not tested a check.
@@ -177,19 +177,19 @@ impl RunRecord {
                 untested(Gap::Inapplicable, "no build has to violate a property")
             } else if !is_observable(expectation) {
                 untested(Gap::Premise, NOT_OBSERVED)
-            } else if demands_harm {
-                let reason = "it requires a problem or an exact count, which no build has to show";
-                untested(Gap::Premise, &format!("{reason}; {}", check.evidence))
             } else {
-                Observation::clone(check)
+                Observation {
+                    voided_by: demands_harm.then_some(Void::DemandsHarm),
+                    ..Observation::clone(check)
+                }
             })
         });
-        let undisturbed = observed.map(|observation| {
-            if !disturbance.explains(&observation) {
-                return observation;
-            }
+        let observed = observed.map(|observation| {
+            let disturbed = disturbance
+                .explains(&observation)
+                .then_some(Void::Disturbance);
             Observation {
-                result: Observed::NotTested(Gap::Premise),
+                voided_by: observation.voided_by.or(disturbed),
                 ..observation
             }
         });
@@ -198,7 +198,7 @@ impl RunRecord {
             Observation::not_tested(CheckId::Invariant(invariant.name), NOT_OBSERVED)
         });
 
-        let seen = undisturbed.chain(invariants);
+        let seen = observed.chain(invariants);
         let checks = seen.map(|observation| Check::new(observation, &cell.policy));
         RunRecord {
             checks: checks.collect(),

@@ -164,7 +164,7 @@ impl Severity {
             matches!(
                 check.kind,
                 CheckKind::Completion | CheckKind::Settling | CheckKind::Premise
-            ) && !check.outcome.is_pass()
+            ) && !check.outcome().is_pass()
         });
         let outcome = if outcome.is_failure() || is_unfinished {
             outcome
@@ -172,7 +172,7 @@ impl Severity {
             Outcome::Passed
         };
 
-        let failed = checks.iter().filter(|check| check.outcome.is_failure());
+        let failed = checks.iter().filter(|check| check.outcome().is_failure());
         Severity {
             outcome,
             failed_checks: failed.count(),

@@ -63,12 +63,12 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
     let expectations = cell.scenario.expectations().iter();
     let applying = expectations.filter(|expectation| expectation.applies_to(&cell.spec.profile));
     for expectation in applying {
-        // A subject without any record already has an entry under the same name.
+        // A subject without any record already has an entry under the same name, unless `allow` accepts that entry.
         let is_new = |new: &Observation| {
             let mut same = checks
                 .iter()
                 .filter(|old| old.id == new.id && old.place.is_empty());
-            same.all(|old| old.result == Observed::Held)
+            same.all(|old| old.result == Observed::Held || cell.policy.gate.allows(old))
         };
         let check = subject(cell, summary, expectation, &used).filter(is_new);
         checks.extend(check);

@@ -4,7 +4,7 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::{Expectation, Scenario};
 
 use crate::faults::template::kept_expectations;
-use crate::{CheckId, Gap, Observation, Observed, PlanResults};
+use crate::{Check, CheckId, Gap, Observation, Observed, Outcome, PlanResults, Policy, Void};
 
 /// The reason why no run has a check of an expectation.
 const DROPPED: &str = "runs with other faults drop the expectations about other profiles, and those \
@@ -13,21 +13,36 @@ const DROPPED: &str = "runs with other faults drop the expectations about other 
 /// The reason why a check that needs the scenario's own faults is not tested.
 const REPLACED: &str = "it is about faults that the search has replaced";
 
-/// Returns a function that gives the observation of an expectation its index and its place in the user's file, and
-/// `None` for any other observation. The scenario of a run keeps only some expectations, so its indexes differ.
+/// Returns the checks of a run of a search, as checks of the user's `scenario`.
+///
+/// `void_of` states the fact that voids a check, and `judge` decides the effect. An expectation gets its index and its
+/// place in the user's file, because the scenario of a run keeps only some of them.
 pub(super) fn as_written(
+    checks: Vec<Check>,
     scenario: &Scenario,
     profile: &Profile,
-) -> impl Fn(&Observation) -> Option<Observation> {
+    policy: &Policy,
+    void_of: impl Fn(&Check) -> Option<Void>,
+) -> impl Iterator<Item = Check> {
     let kept: Vec<_> = kept_expectations(scenario, profile).collect();
-    move |observation| {
-        let written = kept.get(observation.id.expectation()?)?;
-        Some(Observation {
-            id: CheckId::Expectation(written.index()),
-            place: scenario.location_of(written),
-            ..observation.clone()
-        })
-    }
+    let restated = checks.into_iter().map(move |check| {
+        let voided_by = void_of(&check);
+        let written = check.id.expectation().and_then(|index| kept.get(index));
+        if voided_by.is_none() && written.is_none() {
+            return check;
+        }
+
+        let mut observation = check.into_observation();
+        observation.voided_by = voided_by;
+        if let Some(written) = written {
+            observation.id = CheckId::Expectation(written.index());
+            observation.place = scenario.location_of(written);
+        }
+        Check::new(observation, policy)
+    });
+
+    // What `judge` found not to apply would only fill the totals with the names of random faults.
+    restated.filter(|check| check.void().is_none() || check.outcome() != Outcome::NotApplicable)
 }
 
 /// Returns the checks of the expectations that no run has, each with its reason.

@@ -7,15 +7,15 @@ use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Excuse, Explanation, Finding, Judgement, Observation, Observed, Outcome, Policy, RunDifference,
-    judge,
+    Excuse, Explanation, Finding, Gap, Judgement, Observation, Observed, Outcome, Policy,
+    RunDifference, Void, judge,
 };
 
 /// The word for a check in `checks.csv` and in JSON. It sums up the result and the excuse, and decides nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// The check's premise never held, or the run or search did not get far enough.
+    /// The check's premise never held, the run or search did not get far enough, or the result is void.
     NotTested,
     /// The check had something to test, and passed.
     Held,
@@ -28,6 +28,7 @@ pub enum Status {
 impl Status {
     fn of(result: Observed, excuse: Option<Excuse>) -> Status {
         match (result, excuse) {
+            (_, Some(Excuse::Voided)) => Status::NotTested,
             (Observed::Held, _) => Status::Held,
             (Observed::Violated(_), None | Some(Excuse::AllowedBySettings | Excuse::Sought)) => {
                 Status::Violated
@@ -46,8 +47,7 @@ pub struct Check {
     observation: Observation,
     /// The word for the result in files.
     pub status: Status,
-    /// The effect on the command.
-    pub outcome: Outcome,
+    outcome: Outcome,
     /// Why a violation or a missing test does not fail the command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excuse: Option<Excuse>,
@@ -80,6 +80,30 @@ impl Check {
             outcome,
             excuse,
             explanation: None,
+        }
+    }
+
+    /// Returns the effect on the command. Only [`judge`] decides it.
+    pub fn outcome(&self) -> Outcome {
+        self.outcome
+    }
+
+    /// Returns the observation without its judgement.
+    pub fn into_observation(self) -> Observation {
+        self.observation
+    }
+
+    /// Returns the fact for which [`judge`] has set the result aside.
+    pub fn void(&self) -> Option<Void> {
+        self.voided_by
+            .filter(|_| self.excuse == Some(Excuse::Voided))
+    }
+
+    /// Returns the result that counts: the observed one, or "not tested" if that is [void](Self::void).
+    pub fn counted_result(&self) -> Observed {
+        match self.void() {
+            Some(_) => Observed::NotTested(Gap::Premise),
+            None => self.result,
         }
     }
 

@@ -206,7 +206,6 @@ facts! {
     TablesIdentical, Expectation, "the tables are identical to the original ones";
     // `isrlab fuzz`.
     RunsCutShort, Premise, "runs that were cut short";
-    RunsWithAllowedViolation, Premise, "runs with an allowed violation";
     ScenarioRefused, Premise, "a scenario could not be simulated";
     ClassicUntested, Premise, "a classic fault sequence was not fully tested";
     RecoveryUntested, Premise, "no run tested recovery";

@@ -32,11 +32,11 @@ pub struct Finding {
 
 impl Finding {
     /// Returns the finding of a violated property, invariant or expectation, even if the violation is expected or
-    /// allowed. Returns `None` for any other check.
+    /// allowed. Returns `None` for any other check, and for one that is void.
     pub fn shown_by(check: &Observation) -> Option<Finding> {
         let can_be_finding = check.kind.is_property()
             || matches!(check.kind, CheckKind::SelfCheck | CheckKind::Expectation);
-        if !check.is_violated() || !can_be_finding {
+        if !check.is_violated() || !can_be_finding || check.voided_by.is_some() {
             return None;
         }
 

@@ -3,7 +3,7 @@
 //! The two options form a *gate*. It only says which observations they name; [`judge`](crate::judge) decides the effect.
 
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::{ALLOW_ALL, CheckNames, Scenario, UnknownCheckName};
+use isrlab_scenarios::{ALLOW_ALL, CheckNames, PartKind, Scenario, UnknownCheckName};
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
@@ -70,7 +70,7 @@ impl Gate {
 
     /// Whether the observation is about a required property.
     pub fn demands(&self, observation: &Observation) -> bool {
-        observation.kind.is_property() && self.requires(&observation.name)
+        observation.can_be_required() && self.requires(&observation.name)
     }
 
     /// Whether a name in `allow` covers a violation, or something that was not tested.
@@ -81,7 +81,11 @@ impl Gate {
         match &observation.id {
             CheckId::Stored(_) => false,
             CheckId::Setting(name) => self.allow.contains(name),
-            CheckId::Part(part) => self.allow.contains(&part.allowed_name()),
+            CheckId::Part(part) => {
+                let kind = observation.part_kind().map(PartKind::allowed_name);
+                self.allow.contains(&part.allowed_name())
+                    || self.allow.iter().any(|name| Some(name.as_str()) == kind)
+            }
             CheckId::NotSimulated(missing) => {
                 self.allow.iter().any(|name| name == missing.allowed_name())
             }
@@ -121,7 +125,7 @@ impl Gate {
         for name in self.require.iter().unique() {
             let same = observations
                 .clone()
-                .filter(|observation| observation.kind.is_property() && observation.name == *name);
+                .filter(|observation| observation.can_be_required() && observation.name == *name);
             if same.clone().any(Observation::is_tested) {
                 continue;
             }

@@ -3,7 +3,7 @@
 use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
 
-use crate::{CheckKind, Foreseen, Gap, Gate, Observation, Observed, Outcome};
+use crate::{CheckKind, Foreseen, Gap, Gate, Observation, Observed, Outcome, Void};
 
 /// Everything that a command adds to its observations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -106,6 +106,8 @@ pub enum Excuse {
     Unavoidable,
     /// The run would fail, but it belongs to a search for a threshold.
     Sought,
+    /// A fact about the run [voids](Observation::voided_by) the result, so the run has not tested the check.
+    Voided,
 }
 
 /// The result of [`judge`].
@@ -136,6 +138,21 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
     let is_required = policy.gate.demands(observation);
     let is_allowed = || policy.gate.allows(observation);
 
+    // A void is no pass: unless another run tests the check, a test is incomplete.
+    if let Some(void) = observation.voided_by
+        && !is_required
+        && observation.kind != SelfCheck
+    {
+        let outcome = match void {
+            Void::SearchedFaults => NotApplicable,
+            _ if observation.kind == Guarantee => NotApplicable,
+            _ if is_test => Incomplete,
+            _ => Skipped,
+        };
+        let excuse = Some(Excuse::Voided);
+        return Judgement { outcome, excuse };
+    }
+
     let (outcome, excuse) = match (observation.result, observation.kind) {
         (Held, _) | (Noted, Harm) => (Passed, None),
         (Noted, _) => (Tolerated, None),
@@ -162,7 +179,7 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (NotTested(_), Start) => (NothingRan, None),
         (NotTested(_), Completion) => (Incomplete, None),
         (NotPromised | NotTested(Gap::Inapplicable), _)
-        | (NotTested(_), SelfCheck | Guarantee | Probe) => (NotApplicable, None),
+        | (NotTested(_), SelfCheck | Guarantee | AllowedLoss | Probe) => (NotApplicable, None),
         (NotTested(Gap::ScenarioChanged), _) if policy.strictness != Strictness::Strict => {
             (NotApplicable, None)
         }
@@ -301,6 +318,28 @@ mod tests {
             );
             assert_eq!(got, wanted, "{kind:?}, {result:?}");
         }
+    }
+
+    #[test]
+    fn a_voided_check_neither_fails_nor_passes_a_test_unless_it_is_required() {
+        let judged = |result, gate: Gate| {
+            let observation = Observation {
+                voided_by: Some(Void::UnavoidableLoss),
+                ..Observation::new(CheckId::Invariant("p".into()), result, "")
+            };
+            let policy = Policy {
+                gate,
+                strictness: Strictness::Test,
+                source: Source::Simulation,
+            };
+            let Judgement { outcome, excuse } = judge(&observation, &policy);
+            (outcome, excuse)
+        };
+        for result in [Held, VIOLATED] {
+            let got = judged(result, gate(&[], &["all"]));
+            assert_eq!(got, (Incomplete, Some(Excuse::Voided)));
+        }
+        assert_eq!(judged(VIOLATED, gate(&["p"], &[])), (Failed, None));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What a run or a model has shown about one subject. No option of the command changes it.
 
-use isrlab_scenarios::{Margin, Measurement, Safeguard};
+use isrlab_scenarios::{Margin, Measurement, PartKind, Safeguard, ScenarioPart};
 use isrlab_sim::event::Cause;
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +50,37 @@ pub enum Gap {
     Inapplicable,
 }
 
+/// A fact about a run, because of which the result of an [`Observation`] says nothing about the user's scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Void {
+    /// In `isrlab worst`, the faults caused a loss that Kafka cannot prevent. Failed records and waits follow from it.
+    UnavoidableLoss,
+    /// In `isrlab fuzz`, the run has a violation that the user allows. It can break any expectation.
+    AllowedViolation,
+    /// On real brokers, a stalled machine or a failed step of the harness can have caused the violation.
+    Disturbance,
+    /// On real brokers, the expectation also fails in a run without any harm. The build may simply have a fix.
+    DemandsHarm,
+    /// A search has chosen the faults. It expects them to do harm, to miss their target, or to cut the run short.
+    SearchedFaults,
+}
+
+impl Void {
+    /// Returns the fact as a clause about one run.
+    pub fn clause(self) -> &'static str {
+        match self {
+            Void::UnavoidableLoss => "the run has a loss that Kafka does not promise to prevent",
+            Void::AllowedViolation => "the run has a violation that you allow",
+            Void::Disturbance => "the run was disturbed",
+            Void::DemandsHarm => {
+                "it requires a problem or an exact count, which no build has to show"
+            }
+            Void::SearchedFaults => "the search has chosen the faults",
+        }
+    }
+}
+
 /// One statement about one run, one model or a whole command, with its result and its evidence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
@@ -61,6 +92,9 @@ pub struct Observation {
     pub name: String,
     /// What happened.
     pub result: Observed,
+    /// The fact that makes the `result` meaningless, if any. [`judge`](crate::judge) decides the effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voided_by: Option<Void>,
     /// Set if a built-in property is violated. A real run may show none.
     #[serde(with = "cause_name")]
     pub cause: Option<Cause>,
@@ -168,6 +202,7 @@ impl Observation {
             kind,
             name,
             result,
+            voided_by: None,
             cause: None,
             suspected_rule: None,
             is_decided_by_rule: false,
@@ -199,6 +234,28 @@ impl Observation {
     /// Whether it has this subject.
     pub fn is(&self, id: impl Into<CheckId>) -> bool {
         self.id == id.into()
+    }
+
+    /// Whether `--require` can name it. A probe of a model is a property too.
+    pub fn can_be_required(&self) -> bool {
+        let is_models_probe = self.kind == CheckKind::Probe && matches!(self.id, CheckId::Model(_));
+        self.kind.is_property() || is_models_probe
+    }
+
+    /// Returns the kind of the part that it is about; `None` unless a scenario can have many such parts.
+    pub fn part_kind(&self) -> Option<PartKind> {
+        let CheckId::Part(part) = &self.id else {
+            return None;
+        };
+        match part {
+            // Only the subject of an expectation has a place.
+            _ if !self.place.is_empty() => Some(PartKind::Subjects),
+            ScenarioPart::Partition(_) => Some(PartKind::Subjects),
+            ScenarioPart::Fault(_) => Some(PartKind::Faults),
+            ScenarioPart::Topic(_) => Some(PartKind::Topics),
+            ScenarioPart::Producer(_) => Some(PartKind::Producers),
+            ScenarioPart::Producers | ScenarioPart::Readers => None,
+        }
     }
 
     /// Whether the statement is violated, even if that is expected or allowed.

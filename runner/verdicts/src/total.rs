@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, Gap, Observation, Observed, Outcome, Policy, Status};
+use crate::{Check, Gap, Observation, Observed, Outcome, Policy, Status, Void};
 
 /// One check over all runs of a cell, or a check of the whole command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,8 +28,30 @@ pub struct CheckTotal {
     pub fault: String,
     /// The number of runs with that status.
     pub runs: u64,
+    /// The runs of a search that this total leaves out, because their result is void.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left_out: Option<VoidedRuns>,
     /// The command that shows a violation; otherwise empty.
     pub command: String,
+}
+
+/// The runs in which the result of one check is [void](Check::void).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VoidedRuns {
+    /// At least 1.
+    pub runs: u64,
+    /// The fact that voids the first of them.
+    pub voided_by: Void,
+}
+
+impl VoidedRuns {
+    /// Adds up several counts; `None` without any.
+    pub fn sum(counts: impl IntoIterator<Item = VoidedRuns>) -> Option<VoidedRuns> {
+        counts.into_iter().reduce(|sum, more| VoidedRuns {
+            runs: sum.runs + more.runs,
+            ..sum
+        })
+    }
 }
 
 /// Whether a total quotes the `new` run in place of the `old` one, which has the same rank.
@@ -64,7 +86,7 @@ fn rank(check: &Check) -> (Status, bool) {
 
 /// Ranks a check among the same checks of other seeds.
 fn rank_among_seeds(check: &Check) -> impl Ord + use<> {
-    (!check.was_missed_by_seed(), check.outcome, rank(check))
+    (!check.was_missed_by_seed(), check.outcome(), rank(check))
 }
 
 impl From<&CheckTotal> for Outcome {
@@ -79,11 +101,12 @@ impl From<Check> for CheckTotal {
             cell: None,
             profile: String::new(),
             settings: String::new(),
-            outcome: check.outcome,
+            outcome: check.outcome(),
             check,
             seed: None,
             fault: String::new(),
             runs: 0,
+            left_out: None,
             command: String::new(),
         }
     }
@@ -116,8 +139,19 @@ impl CheckTotal {
         }
     }
 
+    /// Like [`Self::of_run`], for a run of a search. If its result is void, it counts as [left out](Self::left_out).
+    pub fn of_searched_run(check: Check, seed: u64) -> Self {
+        let void = check.void();
+        CheckTotal {
+            left_out: void.map(|voided_by| VoidedRuns { runs: 1, voided_by }),
+            ..Self::of_run(check, seed)
+        }
+    }
+
     /// Adds the totals of `later` runs of a search to the `totals` of their cell. One run that tests a check is enough,
     /// unless the check `needs_each_run`. Then it is added as in [`Self::add_run_to`].
+    ///
+    /// Any run outranks one that is left out. So a void result counts only if the check has no other.
     pub fn add_all_to(
         later: Vec<CheckTotal>,
         totals: &mut Vec<CheckTotal>,
@@ -126,12 +160,14 @@ impl CheckTotal {
         let indices = Self::indices_in(later.iter().map(|total| &total.check), totals);
         for (total, index) in later.into_iter().zip(indices) {
             if needs_each_run(&total.check) {
-                total.add_ranked(index, totals, rank_among_seeds);
+                total.add_ranked(index, totals, |check| {
+                    (check.void().is_none(), rank_among_seeds(check))
+                });
             } else {
                 // A used part outranks one that is unused and allowed.
                 total.add_ranked(index, totals, |check| {
                     let had_records = check.result != Observed::NotTested(Gap::Records);
-                    (had_records, rank(check))
+                    (check.void().is_none(), had_records, rank(check))
                 });
             }
         }
@@ -147,7 +183,7 @@ impl CheckTotal {
     ) {
         let indices = Self::indices_in(checks.iter(), totals);
         for (check, index) in checks.into_iter().zip(indices) {
-            let has_failed = check.outcome == Outcome::Failed;
+            let has_failed = check.outcome() == Outcome::Failed;
             let total = Self::of_run(check, seed).add_ranked(index, totals, rank_among_seeds);
             if has_failed {
                 on_failed(total);
@@ -188,6 +224,7 @@ impl CheckTotal {
         }
 
         let total = &mut totals[index];
+        let left_out = VoidedRuns::sum(total.left_out.into_iter().chain(self.left_out));
         match rank(&self.check).cmp(&rank(&total.check)) {
             Ordering::Less => {}
             Ordering::Equal => {
@@ -200,6 +237,7 @@ impl CheckTotal {
             }
             Ordering::Greater => *total = self,
         }
+        total.left_out = left_out;
         total
     }
 }

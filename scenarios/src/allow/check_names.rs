@@ -10,12 +10,12 @@ use isrlab_sim::event::Cause;
 use itertools::Itertools;
 use strum::IntoEnumIterator;
 
-use crate::Simplification;
 use crate::allow::unused::{BROKERS, CONTROLLERS, PARTIAL_LOG, VERSION};
 use crate::file::ScenarioFile;
 use crate::file::schema::SchemaNode;
 use crate::kafka;
 use crate::text::suggest::{did_you_mean, excerpt};
+use crate::{PartKind, Simplification};
 
 /// Allows every violation that is not required to hold.
 pub const ALLOW_ALL: &str = "all";
@@ -39,6 +39,7 @@ pub struct CheckNames<'a> {
     /// Whether settings can be unused. A model has none.
     has_settings: bool,
     /// The [names](crate::ScenarioPart::allowed_name) of the parts that can be unused, without partitions and clones.
+    /// The names of their [kinds](PartKind) follow.
     parts: Vec<String>,
 }
 
@@ -69,12 +70,14 @@ impl<'a> CheckNames<'a> {
             .filter(|property| !property.is_self_check());
         let mut properties: Vec<&str> = guarantees.map(|property| property.name()).collect();
         properties.extend(file.invariant_names());
+        let parts = file.parts().map(|part| part.allowed_name());
+        let kinds = PartKind::iter().map(|kind| kind.allowed_name().to_owned());
         CheckNames {
             properties,
             causes: Cause::all().map(|cause| cause.name()).collect(),
             expectations: file.expectations.iter().map(|table| &*table.that).collect(),
             has_settings: true,
-            parts: file.parts().map(|part| part.allowed_name()).collect(),
+            parts: parts.chain(kinds).collect(),
         }
     }
 
@@ -130,7 +133,7 @@ impl<'a> CheckNames<'a> {
         })
     }
 
-    /// Whether `name` is that of a part, of a partition or clone, or of a part of a recorded workload.
+    /// Whether `name` is that of a part or a kind of parts, of a partition or clone, or of a part of a recorded workload.
     pub fn is_part(&self, name: &str) -> bool {
         let is_listed = |name: &str| self.parts.iter().any(|part| part == name);
         let is_producer = |name: &str| name.starts_with("producer.") && is_listed(name);

@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
+use strum::{EnumIter, IntoStaticStr};
 
 /// A part of a scenario that must take part in its runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -33,6 +34,38 @@ impl ScenarioPart {
             Self::Producer(name) => format!("producer.{name}"),
             Self::Producers => "producers".to_owned(),
             Self::Readers => "readers".to_owned(),
+        }
+    }
+}
+
+/// A kind of [`ScenarioPart`] of which a scenario can have many. One name in `allow` accepts all that are unused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumIter, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case", prefix = "unused.")]
+pub enum PartKind {
+    /// Faults that met no record.
+    Faults,
+    /// Topics without records.
+    Topics,
+    /// Producers that wrote nothing.
+    Producers,
+    /// Producers, topics and partitions that an expectation names with `of`, and that met no fault. They are a kind of
+    /// their own, so that accepting idle topics does not accept an expectation that tests nothing.
+    Subjects,
+}
+
+impl PartKind {
+    /// Returns the name with which `allow` accepts them, such as `unused.topics`.
+    pub fn allowed_name(self) -> &'static str {
+        self.into()
+    }
+
+    /// Returns the plural noun that follows their number.
+    pub fn noun(self) -> &'static str {
+        match self {
+            Self::Faults => "faults",
+            Self::Topics => "topics",
+            Self::Producers => "producers",
+            Self::Subjects => "subjects of expectations",
         }
     }
 }

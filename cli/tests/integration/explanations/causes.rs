@@ -347,7 +347,7 @@ fn a_search_of_kafka_without_the_elr_can_allow_kip_966_but_not_a_risky_setting()
     let allowing = format!("{search} --set fixed=all --allow KIP-966");
     lab.run_line(&allowing)
         .code(0)
-        .out_has("had a violation that you allow, and so did not test your expectations");
+        .out_has("left out (the run has a violation that you allow)");
     lab.run_line(&format!("{allowing} --set min.insync.replicas=1"))
         .code(1)
         .out_has("also the expectation \"no acknowledged record is lost\" failed");

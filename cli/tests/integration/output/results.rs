@@ -23,6 +23,26 @@ fn assert_stored(name: &str, commands: &[(&str, i32)]) {
 }
 
 #[test]
+fn many_unused_topics_are_one_entry() {
+    assert_stored(
+        "unused.txt",
+        &[
+            ("replay idle-topics.toml --seed 1 --no-files", 3),
+            (
+                "replay idle-topics.toml --seed 1 --no-files --allow unused.topics",
+                0,
+            ),
+        ],
+    );
+}
+
+#[test]
+fn an_unconfirmed_rule_that_counts_replicas_gets_a_hint() {
+    let check = "check isr --rule counts-replicas.toml --lag 2 --show none";
+    assert_stored("unconfirmed.txt", &[(check, 3)]);
+}
+
+#[test]
 fn replays_have_the_stored_form() {
     assert_stored(
         "replay.txt",

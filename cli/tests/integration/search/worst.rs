@@ -234,9 +234,28 @@ fn more_unclean_shutdowns_than_kafka_survives_fail_nothing() {
     let loses = |name: &&String| name.starts_with("followers-crash+leader-disk-loss");
     let saved = format!("w/{}", names.iter().find(loses).expect("it has a row"));
     assert!(lab.read(&saved).contains("allow = [\"disk-loss\"]"));
-    lab.run_line(&format!("isrlab replay {saved} --strict --no-files"))
+    // Both followers are most of this cluster, so the row has a `*`.
+    let options = "--strict --no-files --allow not-simulated.controller-loss";
+    lab.run_line(&format!("isrlab replay {saved} {options}"))
         .code(0)
         .out_has("acknowledged records were lost");
+}
+
+#[test]
+fn a_check_counts_the_runs_with_an_unavoidable_loss_as_left_out() {
+    let lab = lab_with("[[expect]]\nthat = 'all is kept'\nholds = 'records_lost == 0'\n");
+    let options = "--faults 2 --set fuzz.kinds=crash,disk-loss --set fixed=all";
+    let results = lab
+        .run_line(&format!("{WORST} {options} --format json"))
+        .json();
+
+    let rows = lab.rows("w/worst.csv");
+    let losing = rows.iter().filter(|row| row["records_lost"] != "0").count();
+    let kept = total(&results, "all is kept");
+    assert_eq!(kept["outcome"], "passed");
+    assert_eq!(kept["runs"], rows.len() - losing);
+    assert_eq!(kept["left_out"]["runs"], losing);
+    assert_eq!(kept["left_out"]["voided_by"], "unavoidable-loss");
 }
 
 #[test]

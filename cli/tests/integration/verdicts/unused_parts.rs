@@ -313,3 +313,49 @@ fn the_name_of_a_part_needs_its_kind() {
         .code(2)
         .err_has("did you mean \"fault.second\"?");
 }
+
+#[test]
+fn one_name_accepts_all_unused_parts_of_its_kind_and_no_others() {
+    let lab = Lab::with_files_of("cli/tests/results");
+    let replay = |options: &str| {
+        run_in(
+            &lab,
+            &format!("replay idle-topics.toml {OPTIONS} {options}"),
+        )
+    };
+    let single_names = (1..=5).map(|number| format!("--allow topic.t{number} "));
+    let single_names: Vec<_> = single_names.collect();
+
+    replay("--allow unused.topics").code(0);
+    replay(&single_names.concat()).code(0);
+    replay(&single_names[1..].concat()).code(3);
+    replay("--allow unused.faults --allow unused.producers --allow unused.subjects").code(3);
+
+    // An expectation about an idle topic has tested nothing.
+    let text = lab.read("idle-topics.toml");
+    let about_idle = text.replace("holds = ", "of = 'topic t1', holds = ");
+    lab.write("idle-topics.toml", about_idle);
+    let line =
+        format!("isrlab replay idle-topics.toml {OPTIONS} --allow unused.topics --format json");
+    let results = lab.run_line(&line).code(3).json();
+    let mut checks = results["checks"].as_array().unwrap().iter();
+    assert!(checks.any(|total| {
+        total["check"]["id"]["part"]["topic"] == "t1" && total["outcome"] == "incomplete"
+    }));
+}
+
+#[test]
+fn unused_faults_producers_and_subjects_each_have_one_name() {
+    let crash = "{ name = 'f', kind = 'crash', broker = 2, at = '5s', restart.after = '15s' }";
+    let missed = "{ name = 'g', kind = 'pause', broker = 5, at = '5s', for = '1s' }";
+    let faults = format!("{crash}, {missed}");
+    with_faults(&faults, "").code(3);
+    with_faults(&faults, "--allow unused.faults").code(0);
+
+    let late = "producer = [{ name = 'p', rate = '2/s' }, { name = 'q', arrivals = { interval = '1s', first = '1h' } }]";
+    replay_with(late, "--allow producers").code(3);
+    replay_with(late, "--allow unused.producers").code(0);
+
+    replay("ofpart", "--allow unused.topics").code(3);
+    replay("ofpart", "--allow unused.subjects").code(0);
+}

@@ -16,6 +16,7 @@ use isrlab_runner::{
 use isrlab_sim::event::Cause;
 use itertools::{Itertools, chain};
 
+use super::NAMED_MAX;
 use crate::document::{Block, Entry, Headline, Item, Mark, Section};
 use crate::group::grouped;
 use crate::human::{capitalized, counted, joined, listed, plural};
@@ -44,6 +45,16 @@ impl<'a> Group<'a> {
     /// Returns the check of the first total, for the fields that all share.
     pub(super) fn check(&self) -> &'a Check {
         &self.totals[0].check
+    }
+
+    fn runs_left_out(&self) -> u64 {
+        let counts = self.totals.iter().filter_map(|total| total.left_out);
+        counts.map(|left_out| left_out.runs).sum()
+    }
+
+    /// Says how many runs the check has left out; empty if it has all.
+    pub(super) fn left_out(&self) -> String {
+        wording::left_out(self.totals.iter().copied())
     }
 
     /// Whether it is about lost records that were acknowledged or read.
@@ -75,7 +86,7 @@ impl<'a> Group<'a> {
     }
 }
 
-/// The checks that did not pass because of one cause.
+/// The checks that did not pass because of one cause, or many unused parts of one kind.
 pub(super) struct Problem<'a> {
     /// The most serious effect, which gives the problem its mark.
     pub main: Group<'a>,
@@ -128,8 +139,16 @@ pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
 
     // These two causes do not say that violations are related. For example, several bugs can be unknown.
     let is_specific = |cause: &Cause| !matches!(cause, Cause::Unknown | Cause::OwnFormula);
+    let unused_kind = |group: &Group<'_>| Some((group.check().part_kind()?, group.outcome()));
+    let unused_counts = groups.iter().filter_map(unused_kind).counts();
     let mut by_cause: Vec<Vec<Group<'_>>> = Vec::new();
     for group in groups {
+        let common_kind = unused_kind(&group).filter(|kind| unused_counts[kind] > NAMED_MAX);
+        let same_kind = common_kind.and_then(|kind| {
+            let mut earlier = by_cause.iter();
+            earlier.position(|related| unused_kind(&related[0]) == Some(kind))
+        });
+
         // An allowed loss ranks below a failure with the same cause, but must not become a mere addition to it.
         let related = group.check().cause.filter(is_specific).and_then(|cause| {
             by_cause.iter().position(|related| {
@@ -137,7 +156,7 @@ pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
                 main.check().cause == Some(cause) && (main.is_loss() || !group.is_loss())
             })
         });
-        match related {
+        match related.or(same_kind) {
             Some(index) => by_cause[index].push(group),
             None => by_cause.push(vec![group]),
         }
@@ -200,7 +219,14 @@ pub(super) fn held(results: &PlanResults, problems: &[Problem<'_>]) -> Vec<Entry
             (count(CheckKind::Expectation), "expectation"),
             (count(CheckKind::Invariant), "invariant"),
         ];
-        lines = vec![format!("{} held", list_counts(counts))];
+        // Each run that is left out is missing from several checks, so a sum would be too high.
+        let left_out = held.iter().max_by_key(|group| group.runs_left_out());
+        let left_out = left_out.map(Group::left_out).unwrap_or_default();
+        lines = vec![joined(
+            &format!("{} held", list_counts(counts)),
+            "; ",
+            &left_out,
+        )];
     }
 
     let guarantees = count(CheckKind::Guarantee);
@@ -258,10 +284,13 @@ fn users_lines(results: &PlanResults, held: &[Group<'_>]) -> Vec<String> {
     let in_order = held
         .iter()
         .sorted_by_key(|group| group.check().id.expectation());
-    let lines = in_order.filter_map(|group| match group.check().kind {
-        CheckKind::Invariant => Some(format!("the invariant {} held", group.check().name)),
-        CheckKind::Expectation => Some(expectation_line(results, group)),
-        _ => None,
+    let lines = in_order.filter_map(|group| {
+        let line = match group.check().kind {
+            CheckKind::Invariant => format!("the invariant {} held", group.check().name),
+            CheckKind::Expectation => expectation_line(results, group),
+            _ => return None,
+        };
+        Some(joined(&line, "; ", &group.left_out()))
     });
     lines.collect()
 }

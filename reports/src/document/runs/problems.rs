@@ -6,7 +6,7 @@ use isrlab_runner::{
     Check, CheckId, CheckKind, CheckTotal, Excuse, MAIN_METRICS, Observed, Outcome, PlanResults,
     Status,
 };
-use isrlab_scenarios::Expectation;
+use isrlab_scenarios::{Expectation, PartKind};
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::MetricUnit;
@@ -52,6 +52,12 @@ pub(super) fn entries(
 /// Builds the entry of a problem in a replay, a sweep or a real run.
 pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRuns) -> Entry {
     let group = &problem.main;
+    if let Some(kind) = group.check().part_kind()
+        && !problem.others.is_empty()
+    {
+        return unused_parts(results, problem, kind);
+    }
+
     let mut entry = explained(results, problem);
     add_evidence(&mut entry, results, group, runs);
 
@@ -92,6 +98,39 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
     entry
 }
 
+/// Builds the one entry of many unused parts of a `kind`. The parts with the same reason share a line.
+fn unused_parts(results: &PlanResults, problem: &Problem<'_>, kind: PartKind) -> Entry {
+    let parts = || problem.groups().map(Group::check);
+    let names = parts().map(|check| &check.name).unique();
+    let headline = format!("{} {} took no part", count(names.count()), kind.noun());
+    let mut entry = Entry::new(problem.main.outcome().into(), headline);
+
+    let cells = problem.groups().map(|group| which_cells(results, group));
+    let cells = cells.filter(|cells| !cells.is_empty()).unique();
+    entry.add(Label::When, cells.format(", or").to_string().trim_start());
+
+    let by_reason = grouped(parts().map(|check| (&check.evidence, &check.name)));
+    for (reason, names) in by_reason.iter().take(QUOTED_MAX) {
+        let subject = match names.len() - 1 {
+            0 => names[0].clone(),
+            more => format!("{} (and {} more like it)", names[0], count(more)),
+        };
+        entry.add(Label::Why, format!("{subject}: {reason}"));
+    }
+    if by_reason.len() > QUOTED_MAX {
+        entry.add(Label::Why, "checks.csv has the other reasons");
+    }
+
+    let first = problem.main.check();
+    let name = kind.allowed_name();
+    entry.add(Label::Try, format!("for {}: {}", first.name, first.advice));
+    entry.add(
+        Label::Try,
+        format!("allow = [\"{name}\"] in the scenario, to accept all of them"),
+    );
+    entry
+}
+
 /// Starts the entry of a problem with its most serious effect, and with the explanation of its cause.
 pub(super) fn explained(results: &PlanResults, problem: &Problem<'_>) -> Entry {
     let group = &problem.main;
@@ -114,6 +153,7 @@ pub(super) fn explained(results: &PlanResults, problem: &Problem<'_>) -> Entry {
     if check.kind != CheckKind::SelfCheck {
         entry.add(Label::Why, why(check));
     }
+    entry.add(Label::Runs, group.left_out());
     entry
 }
 
@@ -159,7 +199,7 @@ fn detailed_excuse(results: &PlanResults, total: &CheckTotal) -> String {
 fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
     let check = &total.check;
     match check.excuse {
-        None | Some(Excuse::Sought) => "",
+        None | Some(Excuse::Sought | Excuse::Voided) => "",
         Some(Excuse::AllowedByName) if results.plan.gate.allows(check) => {
             ", which is allowed by --allow"
         }
@@ -181,7 +221,7 @@ fn describe(results: &PlanResults, group: &Group<'_>, cells: &str, excuse: &str)
     let name = &check.name;
     let place = human::in_brackets("", [&check.place].into_iter());
 
-    match (&check.id, check.kind, check.result) {
+    match (&check.id, check.kind, check.counted_result()) {
         (CheckId::Harm(metric), ..) => warning(results, group, *metric, cells),
         (CheckId::Property(property), _, Observed::Violated(_)) => {
             let clause = joined(cells.trim_start(), ", ", property.violation());
@@ -270,7 +310,19 @@ pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
 pub(super) fn allowed_parts(results: &PlanResults) -> Option<String> {
     let totals = results.of_kind(CheckKind::Part);
     let allowed = totals.filter(|total| total.check.excuse.is_some());
-    let names = listed(allowed.map(|total| &total.check.name).unique());
+    let allowed = allowed.map(|total| (total.check.part_kind(), &total.check.name));
+    let by_kind = grouped(allowed.unique());
+    let names = listed(
+        by_kind
+            .into_iter()
+            .flat_map(|(kind, names)| match kind {
+                Some(kind) if names.len() > NAMED_MAX => {
+                    vec![format!("{} {}", count(names.len()), kind.noun())]
+                }
+                _ => names.into_iter().cloned().collect(),
+            })
+            .unique(),
+    );
     (!names.is_empty()).then(|| format!("The check for unused parts is turned off for {names}."))
 }
 
@@ -369,7 +421,7 @@ fn why(check: &Check) -> String {
     text = joined(&text, " ", &wording::withdrawn_promise(check));
     if check.excuse == Some(Excuse::AllowedBySettings) {
         text += " --strict fails on such a loss.";
-    } else if check.kind == CheckKind::AllowedLoss && check.outcome.is_failure() {
+    } else if check.kind == CheckKind::AllowedLoss && check.outcome().is_failure() {
         text += " A test fails on such a loss.";
     }
     text

@@ -472,15 +472,6 @@ fn caveats(results: &PlanResults, findings: &[Problem<'_>]) -> Vec<String> {
 
     sentences.extend(super::replaced_faults(results));
 
-    let excused = results.about(Fact::RunsWithAllowedViolation);
-    let excused_runs: u64 = excused.map(|total| total.runs).sum();
-    if excused_runs > 0 {
-        sentences.push(format!(
-            "{} had a violation that you allow, and so did not test your expectations.",
-            counted(excused_runs, "run")
-        ));
-    }
-
     let unused = unused_allowances(results, findings);
     if !unused.is_empty() {
         sentences.push(format!("Allowed, but never found: {unused}."));

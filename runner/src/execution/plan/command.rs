@@ -63,7 +63,7 @@ impl Plan {
             Some(violation) if violation.invariant.is_some() => violation,
             // A built-in scenario can lose its expectations with the options of one run, and so be no test.
             _ if check.kind == CheckKind::AllowedLoss
-                && check.outcome.is_failure()
+                && check.outcome().is_failure()
                 && self.scenario.is_built_in()
                 && !self.strict =>
             {

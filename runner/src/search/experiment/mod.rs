@@ -27,9 +27,9 @@ use self::settings::UsersChanges;
 use crate::execution::budget::{Budget, LeftOut};
 use crate::execution::digest::RunDigest;
 use crate::execution::fuzz_results::Example;
-use crate::search::replaced::as_written;
+use crate::faults::template::kept_expectations;
 use crate::{
-    Cell, Check, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, RunError,
+    Cell, Check, CheckId, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, RunError,
     run_unobserved,
 };
 use isrlab_verdicts::Explanation;
@@ -74,7 +74,7 @@ fn can_depend_on_changes(check: &Check) -> bool {
     let has_culprit = check
         .cause
         .is_some_and(|cause| cause.defect().is_some() || cause == Cause::OwnFormula);
-    check.outcome == Outcome::Failed && is_about_cluster && !has_culprit
+    check.outcome() == Outcome::Failed && is_about_cluster && !has_culprit
 }
 
 /// Like [`can_depend_on_changes`], and the events name no fault or setting as its cause either.
@@ -198,10 +198,11 @@ impl PlanResults {
             cell.end_load_at(run.duration_ns);
 
             let profile = plan.profile(run.cell);
-            let as_written = as_written(&plan.scenario, profile);
-            let is_same = |check: &Check| {
-                let written = as_written(check);
-                written.as_ref().unwrap_or(check).key() == total.check.key()
+            let kept = kept_expectations(&plan.scenario, profile).collect_vec();
+            let is_same = |check: &Check| match check.id.expectation() {
+                // The scenario of a run keeps only some expectations, so their indexes differ.
+                Some(index) => total.check.is(CheckId::Expectation(kept[index].index())),
+                None => check.key() == total.check.key(),
             };
             let base = &plan.cases(run.cell)?.base;
             let explanation = explain_run(cell, run.seed, base, profile, is_same, budget);

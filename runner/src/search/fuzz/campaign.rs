@@ -2,7 +2,7 @@
 //!
 //! A run that shows a [`Finding`] can be kept as an [`Example`], so that the user can replay it.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -27,8 +27,8 @@ use crate::faults::template::{has_steady_load, kept_expectations};
 use crate::search::replaced::as_written;
 use crate::{
     Cell, Check, CheckId, CheckKind, CheckTotal, ClassicsProgress, Control, Excuse, Fact, Finding,
-    Finished, FinishedRun, Gap, Observation, Observed, Outcome, PartSizes, Parts, Plan,
-    PlanProgress, Policy, RunError, Sampling, parallel,
+    Finished, FinishedRun, Observation, Observed, Outcome, PartSizes, Parts, Plan, PlanProgress,
+    Policy, RunError, Sampling, Status, Void, parallel,
 };
 
 /// The number of seeds in a batch. The [`Corpus`] is updated only between batches.
@@ -297,7 +297,7 @@ impl Attempt {
                 // Do not extend a failed run, because the longer run could hide the violation. A loss that the settings
                 // allow does not count as a failure here: it is an expected effect of the faults.
                 let fails = |check: &Check| {
-                    check.outcome.is_failure()
+                    check.outcome().is_failure()
                         && (check.kind != CheckKind::AllowedLoss || cell.policy.gate.demands(check))
                 };
                 if has_random_cluster || latest.checks.iter().any(fails) {
@@ -373,13 +373,14 @@ impl Attempt {
                 return None;
             }
 
-            // Here a check of the kind `Probe` says whether a kind of fault had any effect; see `for_search`.
-            let is_needed = matches!(check.outcome, Outcome::Skipped | Outcome::Incomplete)
+            // Here a check of the kind `Probe` says whether a kind of fault had any effect; see `counted_facts`.
+            let is_needed = matches!(check.outcome(), Outcome::Skipped | Outcome::Incomplete)
                 || check.kind == CheckKind::Probe
                 || (has_faults && check.is(Property::Recovers))
                 || check.is(Property::CommittedIsKept);
-            (!check.is_tested() && is_needed)
-                .then(|| format!("{} ({})", check.name, check.evidence))
+            let reason = check.void().map_or(&*check.evidence, |void| void.clause());
+            (check.status == Status::NotTested && is_needed)
+                .then(|| format!("{} ({reason})", check.name))
         });
         aims.iter().find_map(|aim| {
             let unexposed = || self.exposure.gap(faults, &aim.partitions).map(String::from);
@@ -511,7 +512,7 @@ impl Campaign {
         })?;
 
         for mut run in attempts {
-            let fails = |check: &Check| check.outcome.is_failure();
+            let fails = |check: &Check| check.outcome().is_failure();
             if run.checks.iter().any(fails) {
                 self.runs_failed += 1;
             }
@@ -701,7 +702,7 @@ impl Campaign {
         let totals = run
             .checks
             .into_iter()
-            .map(|check| CheckTotal::of_run(check, seed));
+            .map(|check| CheckTotal::of_searched_run(check, seed));
         CheckTotal::add_all_to(totals.collect(), &mut self.checks, |_| false);
     }
 
@@ -748,23 +749,7 @@ impl Campaign {
             return Ok(None);
         };
 
-        // Two faults of the same kind can give equal checks. Drop the duplicates, so that the run is counted once.
-        let own_parts = plan.scenario.file().parts().collect();
-        let as_written = as_written(&plan.scenario, plan.profile(cell.number));
-        let mut checks = Vec::new();
-        let mut indices_by_id: HashMap<CheckId, Vec<usize>> = HashMap::new();
-        for check in run.record.checks.drain(..) {
-            let Some(check) = for_search(check, cell, &own_parts, &as_written) else {
-                continue;
-            };
-            let indices = indices_by_id.entry(check.id.clone()).or_default();
-            if indices.iter().all(|&index| checks[index] != check) {
-                indices.push(checks.len());
-                checks.push(check);
-            }
-        }
-        let checks = without_voided_expectations(checks, &cell.policy);
-
+        let checks = for_search(std::mem::take(&mut run.record.checks), plan, cell);
         Ok(Some(Attempt {
             checks,
             visits: self.corpus.discoveries(&coverage),
@@ -781,72 +766,59 @@ impl Campaign {
 /// [`Campaign::simulate`], or its replacement in a test.
 type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
 
-/// Returns the checks of a run. Its expectations are not tested if it violated a guarantee or an invariant that the user has
-/// excused with `--allow` or `allow`.
-///
-/// Such a violation can break any expectation, and the user has accepted it. A loss that only Kafka's settings allow
-/// does not skip the expectations, because expectations exist to find such losses.
-fn without_voided_expectations(checks: Vec<Check>, policy: &Policy) -> Vec<Check> {
+/// Returns the `checks` of a `drawn` scenario as checks of the user's, which can be added up across the whole search.
+fn for_search(checks: Vec<Check>, plan: &Plan, drawn: &Cell) -> Vec<Check> {
+    // A loss that only Kafka's settings allow voids nothing, because expectations exist to find such losses.
     let has_allowed_violation = checks.iter().any(|check| {
         check.excuse == Some(Excuse::AllowedByName)
             && matches!(check.kind, CheckKind::Guarantee | CheckKind::Invariant)
     });
-    let is_expectation = |check: &Check| check.id.expectation().is_some();
-    if !has_allowed_violation || !checks.iter().any(is_expectation) {
-        return checks;
-    }
+    let own_parts: HashSet<_> = plan.scenario.file().parts().collect();
+    let void_of = |check: &Check| match &check.id {
+        CheckId::Expectation(_) => has_allowed_violation.then_some(Void::AllowedViolation),
+        _ if check.kind.is_harm() || check.kind == CheckKind::Start => Some(Void::SearchedFaults),
+        // The search counts these instead. The property `recovers` decides whether a run that was cut short fails.
+        CheckId::Fault(_) | CheckId::Fact(Fact::LongEnough) => Some(Void::SearchedFaults),
+        // The fuzzer adds parts of its own.
+        CheckId::Part(part) => (!own_parts.contains(part)).then_some(Void::SearchedFaults),
+        _ => None,
+    };
 
-    let voided = checks.into_iter().map(|check| {
-        if !is_expectation(&check) {
-            return check;
-        }
-        let reason = "the run has a violation that you allow";
-        let untested = Observation {
-            name: check.name.clone(),
-            place: check.place.clone(),
-            ..Observation::new(check.id.clone(), Observed::NotTested(Gap::Premise), reason)
-        };
-        Check::new(untested, policy)
-    });
-    let counter = Check::new(Observation::held(Fact::RunsWithAllowedViolation), policy);
-    voided.chain([counter]).collect()
+    let counted = counted_facts(&checks, drawn);
+    let counted = counted
+        .into_iter()
+        .map(|fact| Check::new(fact, &drawn.policy));
+    let profile = plan.profile(drawn.number);
+    let written = as_written(checks, &plan.scenario, profile, &drawn.policy, void_of);
+    written.chain(counted).collect()
 }
 
-/// Converts a check of a random scenario into a check that can be added up across the whole search. Returns `None` if
-/// the search ignores the check.
-///
-/// Random faults are expected to do harm, so checks that only report harm are dropped. A single random fault may have
-/// no effect, so the check that a fault took effect is counted for each kind of fault instead.
-fn for_search(
-    check: Check,
-    drawn: &Cell,
-    own_parts: &HashSet<ScenarioPart>,
-    as_written: impl Fn(&Observation) -> Option<Observation>,
-) -> Option<Check> {
-    let observation = match &check.id {
-        _ if check.kind.is_harm() || check.kind == CheckKind::Start => return None,
-        // Only count the runs that ended before the cluster had settled. The property `recovers` decides whether such a
-        // run fails.
-        CheckId::Fact(Fact::LongEnough) if check.is_tested() => return None,
-        CheckId::Fact(Fact::LongEnough) => {
-            Observation::new(Fact::RunsCutShort, Observed::Held, &check.evidence)
-        }
-        CheckId::Fault(name) => {
-            let faults = &drawn.scenario.file().faults;
-            let fault = faults.iter().find(|fault| fault.name == *name)?;
-            let id = CheckId::FaultKind(fault.kind);
-            if check.is_tested() {
-                Observation::held(id)
-            } else {
-                Observation::not_tested(id, &check.evidence)
+/// Observes what the search counts about a run: whether each kind of fault had an effect, and whether it was cut short.
+fn counted_facts(checks: &[Check], drawn: &Cell) -> Vec<Observation> {
+    let faults = &drawn.scenario.file().faults;
+    let mut facts = Vec::new();
+    for check in checks {
+        let fact = match &check.id {
+            CheckId::Fact(Fact::LongEnough) if !check.is_tested() => {
+                Observation::new(Fact::RunsCutShort, Observed::Held, &check.evidence)
             }
+            CheckId::Fault(name) => match faults.iter().find(|fault| fault.name == *name) {
+                Some(fault) if check.is_tested() => {
+                    Observation::held(CheckId::FaultKind(fault.kind))
+                }
+                Some(fault) => {
+                    Observation::not_tested(CheckId::FaultKind(fault.kind), &check.evidence)
+                }
+                None => continue,
+            },
+            _ => continue,
+        };
+        // Two faults of the same kind can give equal facts, but the run counts once.
+        if !facts.contains(&fact) {
+            facts.push(fact);
         }
-        // Report an unused part only if the user defined it, and not if the fuzzer added it.
-        CheckId::Part(part) => return own_parts.contains(part).then_some(check),
-        CheckId::Expectation(_) => as_written(&check)?,
-        _ => return Some(check),
-    };
-    Some(Check::new(observation, &drawn.policy))
+    }
+    facts
 }
 
 #[cfg(test)]

@@ -121,7 +121,7 @@ impl Trial {
     /// `gap` is the lowest outcome of a check that would make a replay incomplete.
     fn of(record: &RunRecord, value: usize, find: &Find, gap: Outcome) -> Self {
         let checks = &record.checks;
-        let gaps = || checks.iter().filter(|check| check.outcome >= gap);
+        let gaps = || checks.iter().filter(|check| check.outcome() >= gap);
         let is_sought = |check: &Check| check.excuse == Some(Excuse::Sought);
         let is_met = if find.condition.is_some() {
             record.meets_condition

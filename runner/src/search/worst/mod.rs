@@ -16,7 +16,7 @@ use super::replaced::{as_written, untested_expectations, untested_invariants};
 use crate::execution::unused;
 use crate::{
     CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
-    PlanResults, RankedRun, Ranking, Rounds, RunError, RunRecord, Stop,
+    PlanResults, RankedRun, Ranking, Rounds, RunError, RunRecord, Stop, Void,
 };
 
 pub use crate::faults::{Case, Cases, Kind, Pair, Role, SLOW_DISK_EXTRA, Timing};
@@ -169,36 +169,32 @@ impl Alone {
     }
 }
 
-/// Leaves a record with the checks that count in `isrlab worst`, and names them as the user's scenario does.
-pub fn judged(plan: &Plan, mut record: RunRecord) -> RunRecord {
-    let policy = plan.policy();
+/// States which checks of a record are void in `isrlab worst`, and names them as the user's scenario does.
+pub fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
     let has_unavoidable_loss = record.checks.iter().any(Check::is_unavoidable);
     let has_violation = record
         .checks
         .iter()
         .any(|check| check.kind == CheckKind::Guarantee && check.is_violated());
 
-    record.checks.retain(|check| match check.id {
+    let void_of = |check: &Check| match check.id {
+        _ if check.kind.is_users() => has_unavoidable_loss.then_some(Void::UnavoidableLoss),
         // The table shows the harm. A fault may have no effect, as on a broker that has already stopped.
-        _ if check.kind.is_harm() => false,
-        CheckId::Fault(_) => false,
-        // Such a loss fails nothing, and neither do the failed records and the waits that follow from it.
-        CheckId::Expectation(_) | CheckId::Invariant(_) if has_unavoidable_loss => {
-            policy.gate.demands(check)
-        }
+        _ if check.kind.is_harm() => Some(Void::SearchedFaults),
+        CheckId::Fault(_) => Some(Void::SearchedFaults),
         // `gaps` names each topic without a producer, even if it has records.
-        CheckId::Part(ScenarioPart::Topic(_)) => false,
+        CheckId::Part(ScenarioPart::Topic(_)) => Some(Void::SearchedFaults),
         // A partition that stays offline also cuts its run short.
-        CheckId::Fact(Fact::LongEnough) => !has_violation,
-        _ => true,
-    });
-    let as_written = as_written(&plan.scenario, plan.profile(record.cell));
-    for check in &mut record.checks {
-        if let Some(written) = as_written(check) {
-            *check = Check::new(written, &policy);
-        }
+        CheckId::Fact(Fact::LongEnough) => has_violation.then_some(Void::SearchedFaults),
+        _ => None,
+    };
+    let profile = plan.profile(record.cell);
+    let policy = plan.policy();
+    let checks = as_written(record.checks, &plan.scenario, profile, &policy, void_of);
+    RunRecord {
+        checks: checks.collect(),
+        ..record
     }
-    record
 }
 
 /// The sums of one combination so far.
@@ -239,7 +235,7 @@ impl PlanResults {
             results.not_validated.append(&mut record.not_validated);
             let of_run = record.checks.into_iter().map(|check| CheckTotal {
                 cell: Some(record.cell),
-                ..CheckTotal::of_run(check, record.seed)
+                ..CheckTotal::of_searched_run(check, record.seed)
             });
             CheckTotal::add_all_to(of_run.collect(), totals, |check| {
                 needs_each_fault(check, plan)
