@@ -1,4 +1,4 @@
-# A tag such as v0.2.0 publishes archives, wheels and a source distribution.
+# A tag such as v0.3.0 publishes archives, wheels and a source distribution.
 # Started manually, this only builds and tests them.
 name: Release
 

@@ -436,16 +436,13 @@ fn count_changes(summary: &mut RunSummary, run: &RealRun) {
             summary.isr_shrinks += u64::from(was_inside);
         }
 
-        // As in a simulation, an unclean election that replaces the ISR counts only as a shrink.
-        let is_replaced = !old.isr.is_empty()
-            && old.isr.iter().all(|id| !new.isr.contains(id))
-            && old.replicas == new.replicas;
+        // Only a leader that was in the old ISR, and so was not elected from outside, can have added a replica.
+        let was_member = |leader: Option<i32>| leader.is_some_and(|id| old.isr.contains(&id));
+        let is_by_leader = was_member(old.leader) && was_member(new.leader);
+        let completes_reassignment = old.replicas != new.replicas && was_member(old.leader);
         for &id in new.isr.iter().filter(|id| !old.isr.contains(id)) {
-            let had_left = outside.remove(&(partition, id));
-            if !is_replaced {
-                summary.isr_expands += 1;
-                summary.flaps += u64::from(had_left);
-            }
+            summary.isr_expands += u64::from(is_by_leader || completes_reassignment);
+            summary.flaps += u64::from(outside.remove(&(partition, id)));
         }
     }
 

@@ -170,7 +170,9 @@ fn consumer_waits(
     // A wait may stick out of its episode by this much at each end, and still count as explained.
     let slack = 2 * EPISODE_GAP_NS;
     let gaps = summary
+        .history
         .consumer_gaps
+        .listed
         .iter()
         .filter(|(index, _)| *index == partition);
     let waits = gaps.map(|(_, time)| Impact {

@@ -16,7 +16,7 @@ use isrlab_sim::history;
 use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::summary::metric::{Component, OverSeeds};
 use isrlab_sim::summary::{
-    FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
+    DownForGood, FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
 };
 use itertools::{Itertools, chain};
 
@@ -80,14 +80,37 @@ pub(crate) fn observations(
         } else {
             CheckKind::Harm
         };
+        let evidence = match row.metric {
+            MetricId::BrokersNotBack => describe_absences(cell, summary),
+            _ => String::new(),
+        };
         seen.push(Observation {
             kind,
-            ..Observation::new(CheckId::Harm(row.metric), Observed::Noted, "")
+            ..Observation::new(CheckId::Harm(row.metric), Observed::Noted, evidence)
         });
     }
     let harms = other_harms(cell, summary);
     seen.extend(harms.map(|fact| Observation::new(fact, Observed::Noted, "")));
     seen
+}
+
+/// Names each broker that never came back after a restart, and the partitions that miss it.
+fn describe_absences(cell: &Cell, summary: &RunSummary) -> String {
+    let mut clauses = summary
+        .brokers_not_back
+        .iter()
+        .map(|DownForGood { id, partitions }| match partitions[..] {
+            [] => format!("broker {id} never came back"),
+            [only] => format!(
+                "broker {id} never came back, and {} ends without a full ISR",
+                cell.layout.partitions[only]
+            ),
+            _ => format!(
+                "broker {id} never came back, and {} of its partitions end without a full ISR",
+                partitions.len()
+            ),
+        });
+    clauses.join("; ")
 }
 
 /// Creates an observation about one of the scenario's expectations, with its sentence and its place.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use isrlab_protocol::profile::{Defect, Fix};
+use isrlab_protocol::profile::{ClientProfile, Defect, Fix};
 use isrlab_protocol::{IsrProfile, Offset, Profile};
 use isrlab_runner::fuzz::{Corpus, Generator, random_cluster};
 use isrlab_scenarios::Scenario;
@@ -15,7 +15,7 @@ use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
 use isrlab_sim::{RunEnd, RunOptions, Simulation};
 use proptest::prelude::*;
-use proptest::sample::select;
+use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 
 /// Every machine runs the same cases, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set.
@@ -279,6 +279,53 @@ pub(crate) fn add_consumers(file: &mut ScenarioFile) {
         ..Consumer::default()
     });
     file.consumers = consumers.into();
+}
+
+pub(crate) fn give_up_early(producer: &mut Producer, timeout_ms: u64) {
+    producer.client_version = ClientVersion::parse(ClientProfile::NEWEST.name);
+    producer.settings.set("linger.ms", 0);
+    producer.settings.set("request.timeout.ms", timeout_ms);
+    producer
+        .settings
+        .set("delivery.timeout.ms", timeout_ms * 3 / 2);
+}
+
+pub(crate) fn add_topic(file: &mut ScenarioFile, name: &str, replicas: Vec<i32>) {
+    file.topics.push(Topic {
+        name: name.into(),
+        replicas: vec![replicas],
+        min_insync_replicas: Some(1),
+        ..Topic::default()
+    });
+}
+
+pub(crate) fn add_producer(file: &mut ScenarioFile, topic: &str) {
+    file.producers.push(Producer {
+        name: format!("to-{topic}"),
+        topic: Some(topic.into()),
+        ..file.producers[0].clone()
+    });
+}
+
+/// Cuts one producer or consumer off from all brokers.
+pub(crate) fn isolate(file: &mut ScenarioFile, client: Index) {
+    let producers = file.producers.iter().map(|producer| &producer.name);
+    let names: Vec<_> = producers
+        .chain(file.consumers.iter().map(|consumer| &consumer.name))
+        .collect();
+    let fault = isolation(client.get::<&String>(&names));
+    file.faults.push(fault);
+}
+
+pub(crate) fn isolation(client: &str) -> Fault {
+    Fault {
+        name: "isolation".into(),
+        kind: FaultKind::Partition,
+        at: Duration::from_millis(5_300),
+        length: Some(Duration::from_millis(12_000)),
+        from: vec![Node::Client(client.into())],
+        ..Fault::default()
+    }
 }
 
 /// Asserts that every violation has a known cause.

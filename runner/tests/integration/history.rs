@@ -1,5 +1,4 @@
-//! The history checker: against a naive checker that keeps every record, and with rules of the
-//! protocol broken on purpose.
+//! The history checker: on rare runs, and with rules of the protocol broken on purpose.
 
 use isrlab_protocol::Acks;
 use isrlab_protocol::profile::Defect;
@@ -12,67 +11,10 @@ use isrlab_sim::summary::{MetricId, Subset};
 use proptest::prelude::*;
 
 use crate::common::*;
-use crate::naive::NaiveChecker;
-
-/// Producers combine batches, idempotence, little memory and no retries. The naive checker knows no
-/// mirrors and no stored records.
-fn clusters() -> impl Strategy<Value = Case> {
-    let mut kinds = FaultKind::all().to_vec();
-    kinds.retain(|kind| !kind.needs_mirror());
-    let cases = cases(unsafe_base(&kinds), profiles());
-    (cases, any::<[[bool; 4]; 2]>(), any::<bool>()).prop_map(|(case, flags, has_consumers)| {
-        case.edit(|file| {
-            for (producer, [batches, is_idempotent, is_small, retries]) in
-                file.producers.iter_mut().zip(flags)
-            {
-                let is_idempotent =
-                    is_idempotent && producer.settings.get("acks") == Some(Acks::All);
-                producer.settings.set("enable.idempotence", is_idempotent);
-                producer.settings.set(
-                    "retries",
-                    if retries || is_idempotent {
-                        1_000_000
-                    } else {
-                        0
-                    },
-                );
-                producer.record_bytes = None;
-                producer.settings.set("batch.size", 300);
-
-                producer.partition.take_if(|partitioner| {
-                    !batches && *partitioner == isrlab_scenarios::file::Partitioner::Sticky
-                });
-                (producer.records, producer.records_per_request) = match batches {
-                    true => (Some(4), None),
-                    false => (None, Some(2)),
-                };
-                if is_small {
-                    producer.settings.set("buffer.memory", 600);
-                    producer.settings.set("max.block.ms", "2500ms");
-                }
-            }
-            (file.topics[0].size, file.topics[0].record_bytes) = (None, None);
-            if has_consumers {
-                add_consumers(file);
-            }
-        })
-    })
-}
-
-fn compare_with_naive_checker(case: &Case) -> Result<(), TestCaseError> {
-    let spec = case.spec();
-    let mut naive = NaiveChecker::new(&spec);
-    let summary = case.run(&mut naive, None);
-    naive.compare(&spec, &summary)
-}
+use crate::metrics::assert_agreement;
 
 proptest! {
     #![proptest_config(config(40))]
-
-    #[test]
-    fn ranges_give_the_same_counts_as_single_records(case in clusters()) {
-        compare_with_naive_checker(&case)?;
-    }
 
     #[test]
     fn all_producers_together_have_the_results_of_the_run(case in cases(unsafe_base(FaultKind::all()), profiles())) {
@@ -120,8 +62,7 @@ fn shared_partition() -> Scenario {
 #[test]
 fn a_long_loss_is_divided_among_its_producers() {
     let case = Case(shared_partition());
-    assert!(case.run(&mut NoObserver, None).history.records.lost > 1_000);
-    compare_with_naive_checker(&case).unwrap();
+    assert!(assert_agreement(&case).history.records.lost > 1_000);
 }
 
 #[test]
@@ -148,7 +89,7 @@ fn rare_runs_give_the_same_counts_as_single_records() {
         include_str!("naive/cases/refused-expansion.toml"),
     ] {
         let case = Case(Scenario::parse(text, "case.toml").unwrap());
-        compare_with_naive_checker(&case).unwrap();
+        assert_agreement(&case);
     }
 }
 
@@ -164,9 +105,8 @@ fn a_stale_checkpoint_ends_no_wait() {
     // The wait ends when broker 3 leaves the ISR at 180 s, or else when it is reachable at 190 s.
     for (scenario, wait_s) in [(as_follower, 29), (as_leader, 39)] {
         let case = Case(scenario);
-        let wait = case.run(&mut NoObserver, None).history.outages.wait_max;
+        let wait = assert_agreement(&case).history.outages.wait_max;
         assert_eq!(wait.as_nanos() / 1_000_000_000, wait_s);
-        compare_with_naive_checker(&case).unwrap();
     }
 }
 

@@ -9,6 +9,7 @@ mod early_end;
 mod generator;
 mod history;
 mod invariants;
+mod metrics;
 mod naive;
 mod parts;
 mod recovery;

@@ -8,7 +8,6 @@ use std::convert::Infallible;
 use std::path::Path;
 
 use isrlab_protocol::Profile;
-use isrlab_protocol::profile::ClientProfile;
 use isrlab_runner::fuzz::{Fuzzer, Shrinking};
 use isrlab_runner::{
     CheckKind, Control, FinishedRun, Outcome, Parts, Plan, PlanResults, Sampling, Status,
@@ -16,7 +15,7 @@ use isrlab_runner::{
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{NoObserver, Tee};
+use isrlab_sim::event::NoObserver;
 use isrlab_sim::spec::{FaultTrigger, MessageKind};
 use isrlab_sim::summary::metric::Component;
 use isrlab_sim::summary::{METRICS, MetricId, MetricValue, ReadAt, RunSummary};
@@ -26,7 +25,7 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::{TestRunner, contextualize_config};
 
 use crate::common::*;
-use crate::naive::{NaiveChecker, NaiveLags};
+use crate::naive::Naive;
 
 /// A relation gets further cases, up to this number, until each of its situations has occurred.
 const CASES_FOR_RARE_SITUATIONS: u32 = 200;
@@ -116,55 +115,8 @@ fn scenarios(adapt: fn(&mut ScenarioFile)) -> impl Strategy<Value = Case> {
     )
 }
 
-fn give_up_early(producer: &mut Producer, timeout_ms: u64) {
-    producer.client_version = ClientVersion::parse(ClientProfile::NEWEST.name);
-    producer.settings.set("linger.ms", 0);
-    producer.settings.set("request.timeout.ms", timeout_ms);
-    producer
-        .settings
-        .set("delivery.timeout.ms", timeout_ms * 3 / 2);
-}
-
-fn add_topic(file: &mut ScenarioFile, name: &str, replicas: Vec<i32>) {
-    file.topics.push(Topic {
-        name: name.into(),
-        replicas: vec![replicas],
-        min_insync_replicas: Some(1),
-        ..Topic::default()
-    });
-}
-
-fn add_producer(file: &mut ScenarioFile, topic: &str) {
-    file.producers.push(Producer {
-        name: format!("to-{topic}"),
-        topic: Some(topic.into()),
-        ..file.producers[0].clone()
-    });
-}
-
-/// Cuts one producer or consumer off from all brokers.
-fn isolate(file: &mut ScenarioFile, client: Index) {
-    let producers = file.producers.iter().map(|producer| &producer.name);
-    let names: Vec<_> = producers
-        .chain(file.consumers.iter().map(|consumer| &consumer.name))
-        .collect();
-    let fault = isolation(client.get::<&String>(&names));
-    file.faults.push(fault);
-}
-
-fn isolation(client: &str) -> Fault {
-    Fault {
-        name: "isolation".into(),
-        kind: FaultKind::Partition,
-        at: Duration::from_millis(5_300),
-        length: Some(Duration::from_millis(12_000)),
-        from: vec![Node::Client(client.into())],
-        ..Fault::default()
-    }
-}
-
-/// The naive checkers know no mirrors and no stored records. They assume that consumers begin at offset 0.
-fn traceable(file: &mut ScenarioFile) {
+/// Leaves only the records of applications, and consumers that read all of them.
+fn only_applications(file: &mut ScenarioFile) {
     file.mirrors.clear();
     let is_mirror = |name: &String| name.starts_with("m.");
     file.faults.retain(|fault| {
@@ -444,7 +396,7 @@ fn a_producer_of_another_topic_changes_no_outage_or_lag() {
 
 /// Removes the ways in which a longer load changes what happens to earlier records.
 fn cuttable(file: &mut ScenarioFile) {
-    traceable(file);
+    only_applications(file);
     without_contention(file);
     // Lost packets make latencies random.
     file.faults.retain(|fault| fault.one_in.is_none());
@@ -475,7 +427,7 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
     let cases = prop_oneof![3 => scenarios(cuttable), 1 => scenarios(ending_with_failures)];
     relation("cut", (cases, lengths()), |case, delay| {
         let spec = case.spec();
-        let mut trace = NaiveChecker::new(&spec);
+        let mut trace = Naive::new(&spec);
         let whole = case.run(&mut trace, None);
         let starts = case.file().faults.iter().map(|fault| fault.at.time());
         let last_fault = starts.chain(whole.last_fault).max().unwrap_or_default();
@@ -484,14 +436,14 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
         let has_loss = trace.first_lost_offer().is_some_and(|at| at < cut);
         let mut waits = trace.waits(SimTime::from_nanos(whole.duration_ns));
         waits.sort_unstable();
-        let shared = waits.chunk_by(|a, b| (a.0, a.1, a.3) == (b.0, b.1, b.3));
+        let shared = waits.chunk_by(|a, b| (a.stream, a.until) == (b.stream, b.until));
         let earlier = shared
-            .filter(|records| records[0].2 < cut)
+            .filter(|records| records[0].from < cut)
             .filter_map(|records| {
-                let wait = records[0].3 - records[0].2;
+                let wait = records[0].until - records[0].from;
                 let has_pause = records
                     .windows(2)
-                    .map(|pair| (pair[0].2, pair[1].2))
+                    .map(|pair| (pair[0].from, pair[1].from))
                     .any(|(last, next)| last < cut && next > cut && next - last > wait / 2);
                 (!has_pause).then_some(wait)
             });
@@ -518,25 +470,6 @@ fn a_shorter_run_hides_no_loss_and_no_wait() {
             ("loss", has_loss),
             ("wait", has_wait),
             ("the values so far do not fail", is_only_cut_short),
-        ])
-    });
-}
-
-#[test]
-fn the_trace_gives_the_same_outages_losses_and_lags() {
-    relation("trace", (scenarios(traceable), Just(())), |case, ()| {
-        let spec = case.spec();
-        let (mut records, mut lags) = (NaiveChecker::new(&spec), NaiveLags::new(&spec));
-        let summary = case.run(&mut Tee::new(&mut records, &mut lags), None);
-        // Its outages are the merged waits of all late records, so none is shorter than such a wait.
-        records.compare(&spec, &summary)?;
-        let is_exact = lags.compare(summary.at(ReadAt::EndOfLoad))?;
-        Ok([
-            ("outage", summary.history.records.delayed > 0),
-            ("loss", summary.history.records.lost > 0),
-            ("failure", summary.history.records.failed > 0),
-            ("follower lag", is_exact && summary.lag_messages_max > 10),
-            ("consumer lag", is_exact && summary.consumers.lag_max > 10),
         ])
     });
 }

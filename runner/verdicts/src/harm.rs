@@ -4,9 +4,10 @@
 //! results. A harm to clients, such as failed records, is also a *warning*, unless an expectation covers it.
 
 use isrlab_protocol::properties::Property;
+use isrlab_sim::history::ConsumerGaps;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::MetricId::{self, *};
-use isrlab_sim::summary::{ConsumerStats, ReadAt, RunSummary};
+use isrlab_sim::summary::{ReadAt, RunSummary};
 
 /// A metric that reports show.
 pub struct MainMetric {
@@ -53,7 +54,11 @@ impl MainMetric {
 
     /// Whether a violation of `property` is this harm, so that a warning would only repeat it.
     pub fn is_violation_of(&self, property: Property) -> bool {
-        (self.metric, property) == (RecordsDuplicated, Property::NoDuplicates)
+        matches!(
+            (self.metric, property),
+            (RecordsDuplicated, Property::NoDuplicates)
+                | (RecordsReordered, Property::NoReordering)
+        )
     }
 
     /// Returns the metrics that measure the harm of this row.
@@ -179,7 +184,7 @@ fn pauses_beyond_outages(_: &ClusterSpec, summary: &RunSummary) -> bool {
 }
 
 const HOUR_MS: f64 = 3_600_000.0;
-const LONG_GAP_MS: f64 = ConsumerStats::LONG_GAP.as_nanos() as f64 / 1e6;
+const LONG_GAP_MS: f64 = ConsumerGaps::LONG.as_nanos() as f64 / 1e6;
 
 /// The metrics that each outage raises. A percentile of the latency is none of them, because it can miss an outage.
 const WAITS: &[MetricId] = &[
@@ -199,11 +204,12 @@ pub const PRICED: &[MetricId] = &[
     ShareRecordsUnprocessed,
     TimestampRecordsDeletedEarly,
     RecordsDuplicated,
+    RecordsReordered,
     UnavailableMsMax,
 ];
 
 /// The harms that a change may increase, and still be a remedy.
-pub(crate) const TOLERABLE: [MetricId; 2] = [RecordsDuplicated, UnavailableMsMax];
+pub(crate) const TOLERABLE: [MetricId; 3] = [RecordsDuplicated, RecordsReordered, UnavailableMsMax];
 
 /// The metrics of reports, the most serious first.
 ///
@@ -237,10 +243,12 @@ pub static MAIN_METRICS: &[MainMetric] = &[
         .warns("{} failed", &[RequestsFailed, TooLargeErrors, TimestampRecordsRejected, TimestampBatchesRejected]),
     metric(LeaderlessAtEnd).above(0.0).warns("{} ended without a leader", &[LeaderlessMsMax]).counting("partition"),
     metric(BrokerTimeouts).above(0.0),
+    metric(BrokersNotBack).above(0.0).warns("{} never came back after a restart", &[]).counting("broker"),
     metric(NetworkFullMsMax).above(0.0),
     metric(DiskFullMsMax).above(0.0),
     metric(SocketBufferFullMsMax).above(0.0),
     metric(RecordsDuplicated).above(0.0).only_if(has_duplicates_beyond_mirrors).warns("producers wrote {} twice", &[]),
+    metric(RecordsReordered).above(0.0).warns("producers wrote {} out of order", &[]),
     metric(LeaderlessMsMax).above(0.0).only_if(is_leaderless_beyond_outages)
         .warns("a partition had no leader for {}", &[]),
     metric(ConsumerGapMsMax).above(LONG_GAP_MS).only_if(pauses_beyond_outages)

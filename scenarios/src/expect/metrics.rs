@@ -8,10 +8,10 @@
 //!
 //! - [`range`] has the values that fit the run's measurement. A time that has not ended has no upper end.
 //! - [`counted`] has the values that count against a limit. A condition *fails* if it is false for them.
-//! - [`with_late_changes`] also counts the changes while the run settled. A condition fails if it is false then too.
+//! - [`with_late_changes`] also counts what happened while the run settled. A condition fails if it is false then too.
 //! - [`proven`] also allows for what the run did not test. A condition *holds* only if it is true for them.
 //! - [`so_far`] takes an unfinished wait or a rising gauge at its last value. It decides no result.
-//! - [`eventual`] adds any rise after the end of the load to that.
+//! - [`eventual`] lets that value rise for ever if it still rose when the run ended.
 //!
 //! Failing and holding both need evidence, so neither `!` nor arithmetic can turn a missing value into a pass.
 
@@ -223,13 +223,18 @@ impl ParsedCondition<RunQuantity> {
             .iter()
             .map(|metric| describe(metric, summary))
             .join(", ");
+        let late_values = || {
+            metrics
+                .iter()
+                .map(|metric| describe_late(metric, summary))
+                .join(", ")
+        };
 
         if let Some((clause, _)) = self.failure(summary) {
             if self.is_refuted(summary) {
                 return failure(&values, clause);
             }
-            let mut values = metrics.iter().map(|metric| describe_late(metric, summary));
-            failure(&values.join(", "), clause)
+            failure(&late_values(), clause)
         } else if self.is_too_fine(summary) {
             (
                 ExpectationStatus::NotTested,
@@ -244,6 +249,9 @@ impl ParsedCondition<RunQuantity> {
                 .find_map(|metric| metric.unmet_premise(summary))
             {
                 Some(premise) => never_happened(premise),
+                None if truth(&self.expression, summary, with_late_changes) != Interval::TRUE => {
+                    (ExpectationStatus::NotTested, late_values())
+                }
                 None => (
                     ExpectationStatus::NotTested,
                     format!("{values}, but {}", Outages::MISSED),
@@ -317,22 +325,29 @@ fn counted(metric: &Metric, summary: &RunSummary) -> Interval {
     }
 }
 
-/// Returns the count of changes after the run has settled, if the metric is one and has risen since the end of the load.
-fn late_count(metric: &Metric, summary: &RunSummary) -> Option<MetricValue> {
-    if !MetricId::CHANGES.contains(&metric.id) {
-        return None;
-    }
-    match metric.reading_after_load(summary)? {
-        MetricReading::Exact(value) if Some(value) != metric.value(summary) => Some(value),
-        _ => None,
-    }
+/// Returns the values that a metric of the end of the load can have after the run has settled.
+fn after_load(metric: &Metric, summary: &RunSummary) -> Option<Interval> {
+    Some(match metric.reading_after_load(summary)? {
+        MetricReading::Exact(value) | MetricReading::Observed { value, .. } => {
+            Interval::exactly(scaled(value))
+        }
+        MetricReading::Rising(value) => Interval(scaled(value), INFINITY),
+        MetricReading::Unfinished { so_far_ns, .. } => Interval(so_far_ns.into(), INFINITY),
+        MetricReading::Partial {
+            value,
+            with_unreported,
+        } => Interval(scaled(value), scaled(with_unreported)),
+        // Latencies are read only once, when the run has settled.
+        MetricReading::Unacknowledged { .. } => return None,
+    })
 }
 
-/// Like [`counted`], with the changes while the run settled.
+/// Like [`counted`], but raised by what happened while the run settled.
 fn with_late_changes(metric: &Metric, summary: &RunSummary) -> Interval {
-    match late_count(metric, summary) {
-        Some(value) => Interval::exactly(scaled(value)),
-        None => counted(metric, summary),
+    let Interval(low, high) = counted(metric, summary);
+    match after_load(metric, summary) {
+        Some(Interval(late_low, late_high)) => Interval(low.max(late_low), high.max(late_high)),
+        None => Interval(low, high),
     }
 }
 
@@ -360,27 +375,26 @@ fn so_far(metric: &Metric, summary: &RunSummary) -> Interval {
     }
 }
 
-/// Like [`so_far`], with any rise after the load.
+/// Like [`so_far`], but without an upper end if the metric had not come to rest when the run ended.
 fn eventual(metric: &Metric, summary: &RunSummary) -> Interval {
     let Interval(low, high) = so_far(metric, summary);
     match metric.reading_after_load(summary) {
-        Some(MetricReading::Rising(_)) => Interval(low, INFINITY),
-        Some(MetricReading::Exact(value) | MetricReading::Observed { value, .. })
-            if scaled(value) > high =>
-        {
-            Interval::exactly(scaled(value))
+        Some(MetricReading::Rising(_) | MetricReading::Unfinished { .. }) => {
+            Interval(low, INFINITY)
         }
         _ => Interval(low, high),
     }
 }
 
-/// Like [`range`], but widened by the outages that the load missed. A metric whose premise did not hold is unknown.
+/// Like [`range`], but widened by late changes, and by the outages that the load missed. A metric whose premise did not
+/// hold is unknown.
 fn proven(metric: &Metric, summary: &RunSummary) -> Interval {
     if metric.unmet_premise(summary).is_some() {
         return Interval::UNKNOWN;
     }
 
-    let Interval(low, high) = range(metric, summary);
+    let Interval(low, _) = range(metric, summary);
+    let Interval(_, high) = with_late_changes(metric, summary);
     let with_missed = match metric.reading(summary) {
         Some(MetricReading::Observed { with_missed, .. }) => scaled(with_missed),
         Some(MetricReading::Unacknowledged { missed_ns, .. }) => missed_ns.into(),
@@ -452,6 +466,14 @@ pub(super) fn limits_only_extremes(condition: &Expression<RunQuantity>) -> bool 
     })
 }
 
+/// Says why a time has no end.
+fn why_unfinished(missing_broker: Option<i32>) -> String {
+    match missing_broker {
+        Some(id) => format!("broker {id} never returns"),
+        None => "it had not finished when the run ended".to_owned(),
+    }
+}
+
 /// Returns a metric's value as evidence, such as `recovery_ms = 8.606 s`.
 fn describe(metric: &Metric, summary: &RunSummary) -> String {
     let name = metric.name;
@@ -484,13 +506,11 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
         Some(MetricReading::Unfinished {
             so_far_ns,
             missing_broker,
-        }) => {
-            let reason = match missing_broker {
-                Some(id) => format!("broker {id} never returns"),
-                None => "it had not finished when the run ended".to_owned(),
-            };
-            format!("{name} >= {} ({reason})", time(so_far_ns))
-        }
+        }) => format!(
+            "{name} >= {} ({})",
+            time(so_far_ns),
+            why_unfinished(missing_broker)
+        ),
         Some(MetricReading::Unacknowledged { counted_ns, .. }) => {
             let records = summary.history.records;
             format!(
@@ -503,11 +523,36 @@ fn describe(metric: &Metric, summary: &RunSummary) -> String {
     }
 }
 
-/// Like [`describe`], with the changes while the run settled.
+/// Like [`describe`], with what happened while the run settled.
 fn describe_late(metric: &Metric, summary: &RunSummary) -> String {
-    match late_count(metric, summary).zip(metric.value(summary)) {
-        Some((late, early)) => format!("{} = {late} ({early} when the load ended)", metric.name),
-        None => describe(metric, summary),
+    use MetricReading::{Exact, Observed, Partial, Rising, Unfinished};
+    let name = metric.name;
+    let has_risen = with_late_changes(metric, summary) != counted(metric, summary);
+    let early = metric
+        .value(summary)
+        .map_or("no value".to_owned(), with_unit);
+
+    match metric.reading_after_load(summary).filter(|_| has_risen) {
+        Some(Exact(late) | Observed { value: late, .. }) => {
+            format!("{name} = {} ({early} when the load ended)", with_unit(late))
+        }
+        Some(Rising(late) | Partial { value: late, .. }) => {
+            format!(
+                "{name} >= {} ({early} when the load ended)",
+                with_unit(late)
+            )
+        }
+        Some(Unfinished {
+            so_far_ns,
+            missing_broker,
+        }) => {
+            let late = with_unit(MetricValue::Nanos(so_far_ns));
+            format!(
+                "{name} >= {late} ({early} when the load ended; {})",
+                why_unfinished(missing_broker)
+            )
+        }
+        _ => describe(metric, summary),
     }
 }
 

@@ -16,7 +16,7 @@ use super::{EventCheck, Expectation, ExpectationTest, SampleCheck};
 /// run: it keeps the expected number of events and a few more.
 #[derive(Clone, Debug, Default)]
 pub struct ExpectationObserver {
-    /// The end of the scenario's `duration`. Later changes do not count, as in the metrics of leaders and ISRs.
+    /// The end of the scenario's `duration`. The run has no later samples.
     pub(super) end_of_load: SimTime,
     /// The checks of `events` with the changes seen so far, by the index of the expectation.
     pub(super) events: BTreeMap<usize, EventCheck>,
@@ -59,7 +59,7 @@ impl ExpectationObserver {
 impl Observer for ExpectationObserver {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(change) if at <= self.end_of_load => {
+            Event::Change(change) => {
                 for check in self.events.values_mut() {
                     check.observe(at, change);
                 }

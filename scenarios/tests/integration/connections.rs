@@ -21,7 +21,7 @@ fn clients_notice_a_power_loss_by_their_timeout_or_when_the_machine_is_back() {
             let summary = run_text(version, &text).summary;
             assert_eq!(seconds(&summary, "produce_wait_ms_max"), expected);
             assert_eq!(
-                summary.consumers.gap_max_ns / 1_000_000_000,
+                summary.history.consumer_gaps.longest.as_secs(),
                 expected as u64
             );
         }

@@ -162,6 +162,10 @@ impl Machine {
         !self.pausing_faults.is_empty()
     }
 
+    pub(crate) fn is_paused_by(&self, fault: u32) -> bool {
+        self.pausing_faults.contains(&fault)
+    }
+
     /// Starts a pause by the fault with this index. Returns true unless it was already paused.
     pub(crate) fn pause(&mut self, fault: u32) -> bool {
         self.stop_waking();

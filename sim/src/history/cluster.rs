@@ -216,5 +216,6 @@ impl HistoryChecker {
         };
         self.waits
             .on_leader(partition, replicas, copies_of, self.now);
+        self.update_gaps(partition, 0);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::engine::SimDuration;
+use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
 use isrlab_protocol::Acks;
 
@@ -27,6 +27,19 @@ pub struct CheckerConfig {
     pub partitions: Vec<PartitionInfo>,
     /// All producers. Events identify a producer by its index here.
     pub producers: Vec<ProducerInfo>,
+    /// The consumers of applications. Events identify a consumer by its index here.
+    pub consumers: Vec<ConsumerInfo>,
+}
+
+/// What the checker must know of a consumer before the first event.
+#[derive(Clone, Debug)]
+pub struct ConsumerInfo {
+    /// The indices of the partitions that it reads.
+    pub partitions: Range<u32>,
+    /// When it sends its first fetch.
+    pub start: SimTime,
+    /// `fetch.max.wait.ms`.
+    pub fetch_max_wait: SimDuration,
 }
 
 /// What the checker must know of a partition before the first event.

@@ -23,6 +23,8 @@ pub struct RecordCounts {
     pub delayed: u64,
     /// Records that a leader appended although its log already had them.
     pub duplicated: u64,
+    /// Records that a leader appended although its log had a later one of their stream. Duplicates do not count.
+    pub reordered: u64,
     /// Records that a follower kept although its new leader had others at their offsets.
     pub diverged: u64,
 }

@@ -31,6 +31,8 @@ pub struct Findings {
     pub has_unknown_losses: bool,
     /// What consumers read, read again or missed.
     pub reads: ReadCounts,
+    /// The periods in which a consumer got no records.
+    pub consumer_gaps: super::ConsumerGaps,
     /// What mirrors duplicated or skipped.
     pub mirrors: MirrorCounts,
     /// The result of each property that was checked.
@@ -254,6 +256,7 @@ impl Findings {
             records.failed_but_written += counts.failed_but_written;
             records.delayed += counts.delayed;
             records.duplicated += counts.duplicated;
+            records.reordered += counts.reordered;
 
             let waits = &producer.waits;
             open_outages.extend(&producer.open_outages);

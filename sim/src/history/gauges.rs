@@ -30,6 +30,8 @@ struct PartitionGauges {
 #[derive(Clone, Debug)]
 pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
+    /// By partition: its latest period without a leader that has ended.
+    last_leaderless: Vec<Range<SimTime>>,
     /// The periods that were reported to [`Self::on_obstacle`]. They are judged when the run ends.
     blocked: Timelines,
     /// See [`super::Findings::leaderless_max`].
@@ -44,6 +46,7 @@ impl Gauges {
         Gauges {
             impaired: Timelines::new(partitions.len()),
             blocked: Timelines::new(partitions.len()),
+            last_leaderless: vec![SimTime::ZERO..SimTime::ZERO; partitions.len()],
             partitions,
             leaderless_max: SimDuration::ZERO,
         }
@@ -72,6 +75,14 @@ impl Gauges {
             leaderless_since: update(&mut state.leaderless_since, obstacles.is_leaderless),
             under_min_isr_since: update(&mut state.under_min_isr_since, obstacles.is_under_min_isr),
         };
+
+        // A leader that is gone again within the same instant has not interrupted the period.
+        let last = &mut self.last_leaderless[partition];
+        if let Some(from) = ended.leaderless_since {
+            *last = from..now;
+        } else if obstacles.is_leaderless && last.end == now {
+            state.leaderless_since = Some(last.start);
+        }
         self.count(partition, ended, now, now, waits);
     }
 

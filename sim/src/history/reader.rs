@@ -61,6 +61,15 @@ impl Reader {
         }
     }
 
+    /// Whether the set has the last record of `span`.
+    pub(crate) fn has_end_of(&self, span: Span) -> bool {
+        let index = self
+            .spans
+            .partition_point(|own| (own.stint, own.end) < (span.stint, span.end));
+        let candidate = self.spans.get(index);
+        candidate.is_some_and(|own| own.stint == span.stint && own.start < span.end)
+    }
+
     pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
         self.spans.iter().copied()
     }

@@ -25,7 +25,7 @@ use super::waits::{Batching, Fate, Records};
 use super::{HistoryChecker, PartitionInfo, PartitionViolation, ProducerInfo};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::{
-    Batch, Cause, Evaluation, PartitionIndex, PartitionReplica, RecordEvent, Span, Stream,
+    Batch, Cause, Evaluation, Log, PartitionIndex, PartitionReplica, RecordEvent, Span, Stream,
 };
 use isrlab_protocol::properties::Property;
 use isrlab_protocol::{Acks, Offset, ProduceError};
@@ -105,6 +105,17 @@ impl PartitionHistory {
         });
         wanted.from = from.min(wanted.from);
         wanted.resumed_at = resumed_at;
+    }
+
+    /// Whether a consumer has neither read nor skipped the last record of the latest leader's log.
+    pub(super) fn lacks_last_record(&self, consumer: u32) -> bool {
+        let Some(last) = self.replicas.leader_log().and_then(Log::last) else {
+            return false;
+        };
+        let reads = self.readers.binary_search_by_key(&consumer, |(id, _)| *id);
+        let has_read = reads.is_ok_and(|index| self.readers[index].1.has_end_of(last));
+        let wanted = self.wanted.get(&consumer);
+        !has_read && wanted.is_none_or(|wanted| wanted.resumed_at < last.end)
     }
 
     /// Records that retention deleted `span`.
@@ -258,7 +269,10 @@ impl HistoryChecker {
                 partition,
                 from,
                 resumes_at,
-            } => self.partitions[partition].want(consumer, from, resumes_at),
+            } => {
+                self.partitions[partition].want(consumer, from, resumes_at);
+                self.update_gaps(partition, 0);
+            }
             RecordEvent::Forwarded {
                 stream,
                 first,
@@ -373,11 +387,22 @@ impl HistoryChecker {
         self.waits.waiting += u64::from(records);
         self.findings.records.offered += u64::from(records);
         self.findings.overview.current().offered += u64::from(records);
+        self.update_gaps(stream.partition, records.into());
 
         Offer {
             at: self.now,
             records,
             blocked_by: None,
+        }
+    }
+
+    /// Checks which consumers of a partition lack a record. `unwritten` is the change in the number of records that
+    /// wait for their first append.
+    #[inline(always)]
+    pub(super) fn update_gaps(&mut self, partition: PartitionIndex, unwritten: i64) {
+        if self.gaps.has_consumers(partition) {
+            let history = &self.partitions[partition];
+            self.gaps.update(partition, history, unwritten, self.now);
         }
     }
 
@@ -402,6 +427,7 @@ impl HistoryChecker {
     /// Fails records that were blocked in `send`, and never entered the producer's buffer.
     #[cold]
     fn refuse(&mut self, stream: Stream, records: u32) {
+        self.update_gaps(stream.partition, -i64::from(records));
         let producer = &mut self.producers[stream.producer as usize];
         let Ok(offer) = producer.stream(stream.partition).blocked.pop(records) else {
             return self.report_inconsistency(stream.partition);
@@ -436,6 +462,10 @@ impl HistoryChecker {
     #[inline(never)]
     fn complete(&mut self, &batch: &Batch, mut outcome: Outcome, mut fate: Fate) {
         let partition = batch.stream.partition;
+        if outcome == Outcome::Failed && !self.stream(batch.stream).was_appended(batch) {
+            self.update_gaps(partition, -i64::from(batch.records));
+        }
+
         let producer = &mut self.producers[batch.stream.producer as usize];
         let acks = producer.info.acks;
 
@@ -602,6 +632,7 @@ impl HistoryChecker {
             self.waits.resolve(records, fate, self.now);
         }
         self.end_transit(batch);
+        self.update_gaps(batch.stream.partition, -i64::from(batch.records));
 
         let producer = &mut self.producers[batch.stream.producer as usize];
         if let Some(mirror) = producer.mirror.get_mut(&batch.stream.partition) {
@@ -659,6 +690,10 @@ impl HistoryChecker {
         let of_producer = &mut self.findings.producers[batch.stream.producer as usize];
         of_producer.appended += records;
         of_producer.records.duplicated += duplicated;
+        if anomalies.is_out_of_order {
+            of_producer.records.reordered += records - duplicated;
+            self.findings.records.reordered += records - duplicated;
+        }
         let brokers = self.config.partitions[partition].brokers.iter();
         let logs = brokers.map(|&id| history.replicas.log(id));
         history.authors.add(span, batch.stream.producer, logs);
@@ -673,6 +708,9 @@ impl HistoryChecker {
         let is_contiguous = history.replicas.append(broker, span);
         let is_whole = records == u64::from(batch.records);
         self.check_consistent(is_contiguous && is_whole, partition);
+
+        let was_unwritten = acks == Acks::None || (anomalies.is_pending && !anomalies.is_retry);
+        self.update_gaps(partition, if was_unwritten { -(records as i64) } else { 0 });
 
         if acks == Acks::None {
             let replicas = &self.partitions[partition].replicas;
@@ -733,5 +771,8 @@ impl HistoryChecker {
         self.findings.reads.again += reader.read(span);
         self.findings.reads.read += span.records();
         self.findings.overview.current().read += span.records();
+
+        self.gaps.on_read(consumer, partition, self.now);
+        self.update_gaps(partition, 0);
     }
 }

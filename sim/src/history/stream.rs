@@ -55,6 +55,8 @@ struct Append {
 pub(super) struct AppendAnomalies {
     /// A leader has appended the batch before. This log may lack it.
     pub is_retry: bool,
+    /// The producer has not reported an outcome of the batch.
+    pub is_pending: bool,
     /// The log already has the batch.
     pub is_duplicate: bool,
     /// The log already has a later batch.
@@ -110,6 +112,12 @@ impl StreamHistory {
             self.open.resize_with(index + 1, || Copies::of(batch));
         }
         &mut self.open[index]
+    }
+
+    /// Whether a leader has appended a batch that has no outcome yet.
+    pub(crate) fn was_appended(&self, batch: Batch) -> bool {
+        let mut open = self.open.iter();
+        open.any(|copies| copies.first == batch.first && !copies.spans.is_empty())
     }
 
     /// Returns the appends of a record whose batch has an outcome and is irregular.
@@ -203,6 +211,7 @@ impl StreamHistory {
         let copies = self.copies(batch);
         let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
         let is_retry = !copies.spans.is_empty();
+        let is_pending = copies.outcome == Outcome::Pending;
 
         // The batch may have been split since an uncertain attempt.
         copies.records = batch.records;
@@ -225,6 +234,7 @@ impl StreamHistory {
         };
         AppendAnomalies {
             is_retry,
+            is_pending,
             is_duplicate,
             is_out_of_order: is_out_of_order && !is_duplicate,
             defect,

@@ -94,7 +94,7 @@ impl Monitor {
                 return tracker.on_appended(replica, records, batch, broker, out);
             }
             NodeEvent::HighWatermark { replica, from } => {
-                stats.on_high_watermark(replica, out.now);
+                stats.on_high_watermark(replica, from, out.now);
                 tracker.on_high_watermark(replica, from, broker, out);
                 return checks
                     .suspects
@@ -183,9 +183,11 @@ impl Monitor {
             NodeEvent::BatchCommitted(leader, _) => acks::check(leader, reported, out),
             NodeEvent::TooLarge(limit) => stats.on_too_large(limit),
 
-            NodeEvent::ConsumerGap(partition, since) => {
-                stats.on_consumer_gap(partition, since..out.now)
-            }
+            NodeEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => stats.lags.on_read(consumer, partition, span, out.now),
             NodeEvent::ConsumerMoved { from, to, .. } => stats.on_consumer_moved(from, to),
 
             NodeEvent::AssumedReplicated {
@@ -227,8 +229,7 @@ impl Monitor {
             | NodeEvent::ProduceHandling { .. }
             | NodeEvent::ProduceHandled(_)
             | NodeEvent::ProduceDropped(_)
-            | NodeEvent::SequenceUnchecked(_)
-            | NodeEvent::Read { .. } => {}
+            | NodeEvent::SequenceUnchecked(_) => {}
 
             NodeEvent::IsrChecked(_)
             | NodeEvent::RetentionSkewed { .. }

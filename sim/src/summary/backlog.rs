@@ -1,4 +1,4 @@
-//! Follows the true backlog of a reader: a consumer, a mirror or a share group.
+//! Follows the true backlog of a reader: a mirror or a share group.
 //!
 //! A record is *overdue* once it has waited for longer than its reader normally needs. A reader is
 //! *behind* while its oldest record is overdue.
@@ -120,20 +120,6 @@ impl Backlog {
         self.add(at, sample.backlog, finished, positions);
     }
 
-    /// Adds a sample of a consumer, which has not read the last `records` of the `committed` ones.
-    pub(crate) fn record_consumer(
-        &mut self,
-        at: SimTime,
-        records: i64,
-        committed: Offset,
-        cycle: SimDuration,
-    ) {
-        let position = committed - records;
-        let finished = self.finished.max(position.max(0) as u64);
-        self.cycle = cycle;
-        self.add(at, records, finished, position..committed);
-    }
-
     /// Adds the sum of all partitions. The reader is behind if any partition is.
     ///
     /// A part without a sample at this time is unchanged. If it is empty, it skips the sample; see [`Self::catch_up`].
@@ -249,8 +235,13 @@ impl Backlog {
         self.growth.add(at, records, is_behind);
     }
 
+    /// Returns the time after which a record is overdue, if its reader needs `cycle` for one poll and its records.
+    pub(crate) fn allowed_wait(cycle: SimDuration) -> SimDuration {
+        cycle * 2 + IN_FLIGHT_MIN
+    }
+
     fn is_overdue(&self, wait: SimDuration) -> bool {
-        wait > self.cycle * 2 + IN_FLIGHT_MIN
+        wait > Self::allowed_wait(self.cycle)
     }
 
     /// Returns the longest time in which the reader had records but finished none, if that exceeds 10 s.
@@ -267,7 +258,7 @@ impl Backlog {
 
     /// Whether the reader has been behind for longer than ever before, and its backlog does not shrink.
     pub(crate) fn is_falling_behind(&self) -> bool {
-        self.growth.is_longest() && self.growth.change_per_s() >= 0.0
+        self.growth.is_falling_behind()
     }
 
     /// Returns the change of the backlog in records per second, over the second half of the time since the reader

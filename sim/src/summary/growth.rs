@@ -64,6 +64,11 @@ impl Growth {
         self.longest.max(self.open_length())
     }
 
+    /// Whether the reader has been behind for longer than ever before, and its backlog does not shrink.
+    pub(crate) fn is_falling_behind(&self) -> bool {
+        self.is_longest() && self.change_per_s() >= 0.0
+    }
+
     /// Whether the open period is longer than each earlier one.
     pub(crate) fn is_longest(&self) -> bool {
         self.open_length() > self.longest

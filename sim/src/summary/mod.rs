@@ -36,7 +36,7 @@ pub use subset::Subset;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::SimTime;
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
 use crate::spec::{ClusterSpec, FaultSpec};
@@ -76,6 +76,8 @@ pub struct RunSummary {
     pub last_fault: Option<SimTime>,
     /// The brokers that a fault has stopped, and that nothing will start again.
     pub brokers_down_for_good: Vec<DownForGood>,
+    /// The brokers that were started again, and have not come back. Their `partitions` are those without a full ISR.
+    pub brokers_not_back: Vec<DownForGood>,
     /// Whether a majority of the voters had empty disks at the same time.
     pub has_lost_metadata: bool,
     /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
@@ -87,9 +89,9 @@ pub struct RunSummary {
     pub isr_shrinks: u64,
     /// ISR changes by which leaders removed replicas.
     pub isr_shrinks_by_leader: u64,
-    /// Replicas that joined an ISR.
+    /// Replicas that a leader added to its ISR.
     pub isr_expands: u64,
-    /// Removed replicas that came back: an expand of a replica after its shrink.
+    /// Removed replicas that came back, also by an election.
     pub flaps: u64,
     /// Replicas that left an ISR, had not rejoined at the end, and were still assigned to their partition.
     /// Excludes `replicas_left_at_end`.
@@ -180,8 +182,6 @@ pub struct RunSummary {
 
     /// The lags and waits of consumers.
     pub consumers: ConsumerStats,
-    /// The first 1,000 periods above [`ConsumerStats::LONG_GAP`] in which a consumer got no records of a partition.
-    pub consumer_gaps: Vec<(PartitionIndex, Range<SimTime>)>,
     /// The lags of mirrors and share groups.
     pub lag: LagSummary,
     /// Whether the faults had an effect, and the checks anything to test.
@@ -467,11 +467,6 @@ pub struct ConsumerStats {
     pub lag_max: i64,
     /// The committed records that the consumers of applications have not processed yet.
     pub backlog: i64,
-    /// The longest time in which a consumer got no records although there were new ones,
-    /// in nanoseconds.
-    pub gap_max_ns: u64,
-    /// Whether such a time has exceeded [`Self::LONG_GAP`], and has not ended.
-    pub has_open_gap: bool,
     /// The longest period that the load [missed](crate::history::Outages::missed) in a partition with a consumer,
     /// in nanoseconds.
     pub missed_max_ns: u64,
@@ -480,17 +475,10 @@ pub struct ConsumerStats {
     pub caught_up_ns: Option<u64>,
     /// A lower bound for `caught_up_ns`. A consumer that has not caught up counts with the time since its start.
     pub caught_up_min_ns: u64,
-    /// Whether a consumer is [behind](BacklogState::is_behind).
+    /// Whether a consumer has an overdue record; see [`Backlog`].
     pub is_behind: bool,
     /// Whether the backlog of such a consumer still grows; see [`Backlog::growth_per_s`].
     pub is_falling_behind: bool,
     /// The longest time for which a consumer was behind without a break, in nanoseconds.
     pub behind_max_ns: u64,
-}
-
-impl ConsumerStats {
-    /// Reports mention a consumer that gets no records for longer than this.
-    pub const LONG_GAP: SimDuration = SimDuration::from_secs(2);
-    /// Bounds the memory of [`RunSummary::consumer_gaps`].
-    pub(crate) const LISTED_GAPS_MAX: usize = 1_000;
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::metric::Component;
-use super::{LagSummary, METRICS, Metric, MetricId, ReadAt, RunSummary};
+use super::{LagSummary, METRICS, Metric, MetricId, RunSummary};
 use crate::event::PartitionIndex;
 use crate::history::{Findings, LostRecords, PartitionViolation, ProducerFindings};
 
@@ -40,6 +40,7 @@ impl Subset {
         MetricId::RecordsFailedButWritten,
         MetricId::RecordsPending,
         MetricId::RecordsDuplicated,
+        MetricId::RecordsReordered,
         MetricId::RecordsDelayed,
         MetricId::ProduceWaitMsMax,
         MetricId::ProduceStalledMs,
@@ -138,13 +139,15 @@ impl RunSummary {
     /// [has](Subset::has), and their premises.
     pub fn select(&self, subset: &Subset) -> RunSummary {
         if let Subset::Formula(name) = subset {
-            // The metrics of a formula are all read at the end of the load.
+            let end_of_load = self.end_of_load.as_ref();
+            let end_of_load = end_of_load.map(|earlier| Box::new(earlier.select(subset)));
             let lag = LagSummary {
                 selected: Some(name.clone()),
-                ..self.at(ReadAt::EndOfLoad).lag.clone()
+                ..self.lag.clone()
             };
             return RunSummary {
                 lag,
+                end_of_load,
                 ..RunSummary::default()
             };
         }
@@ -152,7 +155,6 @@ impl RunSummary {
         let producers = subset.producers(&self.history);
         let history = self.history.of_producers(&producers);
         let records_acked = producers.iter().map(|producer| producer.acknowledged).sum();
-        let end_of_load = self.end_of_load.as_ref();
         let mut summary = RunSummary {
             duration_ns: self.duration_ns,
             events: self.events,
@@ -171,6 +173,7 @@ impl RunSummary {
                 .get(*index)
                 .copied()
                 .unwrap_or_default();
+            let end_of_load = self.end_of_load.as_ref();
             summary.end_of_load = end_of_load.map(|earlier| Box::new(earlier.select(subset)));
 
             // The losses of a partition are always known, and include stored records.

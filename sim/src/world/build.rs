@@ -20,7 +20,9 @@ use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
-use crate::history::{CheckerConfig, DeliveryLimits, Outages, PartitionInfo, ProducerInfo};
+use crate::history::{
+    CheckerConfig, ConsumerInfo, DeliveryLimits, Outages, PartitionInfo, ProducerInfo,
+};
 use crate::monitor::Monitor;
 use crate::spec::{
     BatchLimits, ClusterSpec, ConsumerSpec, EarlierEpochs, PartitionSpec, PartitionStart,
@@ -354,6 +356,15 @@ impl Cluster {
                     .collect(),
             });
 
+        let consumers = spec
+            .application_consumers()
+            .iter()
+            .map(|consumer| ConsumerInfo {
+                partitions: spec.select_partitions(consumer.topic, consumer.partition),
+                start: consumer.start,
+                fetch_max_wait: consumer.client.consumer.fetch_max_wait,
+            });
+
         CheckerConfig {
             duration: spec.duration,
             quiet_time: spec.quiet_time(),
@@ -362,6 +373,7 @@ impl Cluster {
             has_elr: spec.profile.has_elr(),
             partitions: partitions.collect(),
             producers: producers.collect(),
+            consumers: consumers.collect(),
         }
     }
 

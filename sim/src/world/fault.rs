@@ -94,6 +94,8 @@ pub(super) struct Fault {
     pub first_end: Option<SimTime>,
     /// The active occurrences, oldest first.
     active: VecDeque<Occurrence>,
+    /// The number of occurrences that have ended before their scheduled end.
+    ended_early: usize,
     /// For a power loss: the flushed end offset of each log, by broker.
     flushed_ends: Vec<Vec<Offset>>,
     /// For a power loss with a trigger: the log end offsets that are not flushed yet, oldest first. The time of the
@@ -121,6 +123,7 @@ impl Fault {
             obstacle: None,
             first_end: None,
             active: VecDeque::new(),
+            ended_early: 0,
             flushed_ends: Vec::new(),
             unflushed_ends: VecDeque::new(),
             subject: None,
@@ -645,6 +648,7 @@ impl Cluster {
             .monitor
             .on_fault_started(index, &applied.stopped);
         self.check_invariants();
+        self.end_killed_pauses(&applied.stopped, observer);
 
         if end > now {
             self.environment
@@ -1008,6 +1012,54 @@ impl Cluster {
             if is_cancelled && index != latest && fault.spec.effect.stop().is_some() {
                 fault.first_end = fault.first_end.min(Some(now));
             }
+        }
+    }
+
+    /// Ends each pause whose processes are all gone, after a fault or an operator has `stopped` some brokers.
+    pub(super) fn end_killed_pauses(
+        &mut self,
+        stopped: &[BrokerIndex],
+        observer: &mut dyn Observer,
+    ) {
+        if stopped.is_empty() {
+            return;
+        }
+
+        let now = self.now();
+        for index in 0..self.faults.len() as u32 {
+            let fault = &self.faults[index as usize];
+            let is_pause = matches!(
+                fault.spec.effect,
+                FaultEffect::Brokers(_, BrokerFault::Pause(_))
+            );
+            let mut brokers = fault
+                .active
+                .iter()
+                .flat_map(|occurrence| &occurrence.brokers);
+            let was_hit = is_pause && brokers.clone().any(|broker| stopped.contains(broker));
+            if !was_hit
+                || brokers.any(|&broker| self.environment.machines[broker].is_paused_by(index))
+            {
+                continue;
+            }
+
+            let fault = &mut self.faults[index as usize];
+            let occurrences = fault.active.len();
+            fault.first_end = fault.first_end.min(Some(now));
+            fault.ended_early += occurrences;
+            for _ in 0..occurrences {
+                self.end_fault(index, observer);
+            }
+        }
+    }
+
+    /// Handles the scheduled end of a fault's oldest occurrence, unless that has ended early.
+    pub(super) fn on_scheduled_end(&mut self, index: u32, observer: &mut dyn Observer) {
+        let ended_early = &mut self.faults[index as usize].ended_early;
+        if *ended_early > 0 {
+            *ended_early -= 1;
+        } else {
+            self.end_fault(index, observer);
         }
     }
 

@@ -54,15 +54,12 @@ impl Cluster {
     }
 
     /// Schedules an event after `interval`, or earlier so that one falls on the end of the load.
-    /// None follows that one.
     fn repeat(&mut self, event: Scheduled, interval: SimDuration) {
         let now = self.now();
         let end = self.spec.lag.last_sample;
-        if now < end {
-            self.environment
-                .scheduler
-                .schedule(end.min(now + interval), event);
-        }
+        let next = now + interval;
+        let at = if now < end { end.min(next) } else { next };
+        self.environment.scheduler.schedule(at, event);
     }
 
     /// Updates the summary of mirrors and share groups.

@@ -123,7 +123,7 @@ impl Cluster {
                 && consumer.positions().all(|position| {
                     committed
                         .get(position.partition.index())
-                        .is_some_and(|offsets| position.offset >= offsets.end)
+                        .is_some_and(|offsets| position.offset.unwrap_or(0) >= offsets.end)
                 })
         })
     }

@@ -221,7 +221,7 @@ impl Cluster {
             }
             Scheduled::FaultEnds(fault) => {
                 self.environment.monitor.expect_backlog_peak();
-                self.end_fault(fault, observer);
+                self.on_scheduled_end(fault, observer);
             }
             Scheduled::OperatorStep(fault) => {
                 let has_sent_last_command = self.operate(fault, observer);

@@ -401,6 +401,7 @@ impl Cluster {
             self.last_fault = Some(self.now());
             let broker = self.spec.brokers[index].id;
             observer.emit(self.now(), Evidence::StoppedByFault { broker });
+            self.end_killed_pauses(&[index], observer);
         }
         if begins && !spec.crashes {
             work.shutdown_time = self.environment.machines[index].draw(DelayKind::Shutdown);

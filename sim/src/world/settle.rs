@@ -107,13 +107,9 @@ impl Cluster {
                     break 'run end;
                 }
             }
-
-            // A consumer can catch up long before the rest of the cluster has settled.
-            let stats = &mut self.environment.monitor.stats;
-            stats.sample_consumers(&self.spec, view!(self), &self.consumers, now);
         };
 
-        // The periodic checks of the lags have ended with the load.
+        // The results need the lags of this moment, which can lie between two periodic checks.
         if self.now() > self.spec.end_of_load() {
             self.check_lags(&mut Tee::new(checker, observer));
         }

@@ -11,6 +11,7 @@ use crate::monitor::{ClusterState, Reporter};
 use crate::spec::FaultEffect;
 use crate::spec::OperatorCommand::CancelReassignment;
 use crate::summary::{DownForGood, RunSummary};
+use isrlab_protocol::controller::kraft::PartitionState;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 
 /// Borrows the fields of a [`ClusterState`], so that the monitor stays mutable.
@@ -20,7 +21,6 @@ macro_rules! cluster_state {
             spec: &$cluster.spec,
             view: *view!($cluster),
             records: &$cluster.arena.records,
-            consumers: &$cluster.consumers,
             pending_moves: $cluster
                 .operators
                 .values()
@@ -65,7 +65,16 @@ impl Cluster {
             .never_restarted
             .iter()
             .filter(|&&broker| !self.brokers[broker].is_running())
-            .map(|&broker| self.down_for_good(broker))
+            .map(|&broker| self.down_for_good(broker, |_| true))
+            .collect();
+        summary.brokers_not_back = (0..self.brokers.len() as u16)
+            .map(BrokerIndex)
+            .filter(|&broker| self.is_not_back(broker))
+            .map(|broker| {
+                self.down_for_good(broker, |state| {
+                    state.leader.is_none() || !state.isr.contains(&broker)
+                })
+            })
             .collect();
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
@@ -104,11 +113,27 @@ impl Cluster {
         summary
     }
 
-    /// Describes a broker that never returns.
-    fn down_for_good(&self, broker: BrokerIndex) -> DownForGood {
+    /// Whether a broker was started again, and has not come back.
+    fn is_not_back(&self, broker: BrokerIndex) -> bool {
+        let returned_at = self.environment.monitor.tracker().returned_at(broker);
+        let restarts = self.environment.machines[broker].restarts.iter();
+        let attempts = restarts.filter(|&&at| Some(at) > returned_at).count();
+
+        // A run with a repeated fault can end in the middle of an ordinary start.
+        let is_ordinary_start =
+            returned_at.is_some() && attempts == 1 && self.brokers[broker].is_running();
+        attempts > 0 && !is_ordinary_start && !self.never_restarted.contains(&broker)
+    }
+
+    /// Describes a broker that never returns, with those of its partitions for which `is_listed` is true.
+    fn down_for_good(
+        &self,
+        broker: BrokerIndex,
+        is_listed: impl Fn(&PartitionState) -> bool,
+    ) -> DownForGood {
         let has_replica = |&partition: &PartitionIndex| {
             let state = self.controller.state().partition(partition);
-            state.is_some_and(|state| state.replicas.contains(&broker))
+            state.is_some_and(|state| state.replicas.contains(&broker) && is_listed(state))
         };
         DownForGood {
             id: self.spec.brokers[broker].id,

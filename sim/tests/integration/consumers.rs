@@ -105,7 +105,7 @@ fn a_healthy_cluster_is_read_once_and_in_order() {
         );
         assert_eq!(irregular(&summary), [0; 4], "{profile}");
         assert!(
-            summary.consumers.gap_max_ns < 60_000_000,
+            summary.history.consumer_gaps.longest < ms(60),
             "{profile}: {:?}",
             summary.consumers
         );
@@ -143,7 +143,10 @@ fn a_consumer_waits_as_long_as_the_producer_when_the_leader_dies() {
         gaps.consumed.1,
         gaps.produced.1
     );
-    assert_eq!(summary.consumers.gap_max_ns / 1_000_000, gaps.consumed.1);
+    assert_eq!(
+        summary.history.consumer_gaps.longest.as_millis(),
+        gaps.consumed.1
+    );
     assert_eq!(irregular(&summary), [0; 4]);
 }
 

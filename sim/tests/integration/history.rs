@@ -63,6 +63,7 @@ impl Script {
                 min_insync_replicas: 2,
             }],
             producers: vec![producer(Acks::All), producer(Acks::Leader)],
+            consumers: Vec::new(),
         });
         let mut script = Script {
             checker,

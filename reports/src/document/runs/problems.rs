@@ -446,7 +446,7 @@ pub(super) fn add_evidence(
     runs: WhichRuns,
 ) {
     let label = match group.check().status {
-        _ if group.check().kind.is_harm() => return,
+        _ if group.check().kind.is_harm() && group.check().evidence.is_empty() => return,
         // Without a reason, the line only names the runs.
         Status::NotTested if wording::observed(group.check()).is_empty() => Label::When,
         Status::NotTested => Label::Why,

@@ -1,608 +1,617 @@
-//! The outcome and the wait of each record, and the outages that follow from them.
+//! The life of each record that a producer gets, and the counts and latencies that follow from it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use isrlab_protocol::{Acks, Offset, ProduceError, StintId};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
-    Batch, Change, Event, Evidence, Interest, LeaderChange, Observer, PartitionIndex,
-    PartitionReplica, RecordEvent, Span, Stream,
+    Batch, Change, Event, Evidence, PartitionIndex, PartitionReplica, RecordEvent, Span, Stream,
 };
-use isrlab_sim::history::*;
 use isrlab_sim::spec::ClusterSpec;
-use isrlab_sim::summary::RunSummary;
-use proptest::prelude::*;
+use isrlab_sim::summary::MetricId::{self, *};
 
-/// Producer, partition, and the number of the record.
-type RecordId = (u32, PartitionIndex, u64);
-/// Partition, stint and offset.
-type Position = (PartitionIndex, StintId, Offset);
+use super::cluster::Cluster;
+use super::logs::{RecordSet, Run};
+use super::{Expected, Values, count, millis};
 
-/// The producer, the partition, the start and the end of a wait. The flag is set if the record was dropped, and the
-/// next one that was kept was not on time.
-type Wait = (u32, PartitionIndex, SimTime, SimTime, bool);
-
-/// Merges the late waits that overlap, and then those for which `is_closed` accepts the gap after a flagged wait.
-fn merged(
-    mut late: Vec<Wait>,
-    is_closed: impl Fn(PartitionIndex, SimTime, SimTime) -> bool,
-) -> Vec<Wait> {
-    late.sort_unstable_by_key(|wait| (wait.1, wait.2));
-    late.dedup_by(|next, outage| {
-        let is_joined = next.1 == outage.1
-            && (next.2 <= outage.3 || (outage.4 && is_closed(next.1, outage.3, next.2)));
-        if is_joined && next.3 >= outage.3 {
-            outage.4 = next.4 && (outage.4 || next.3 > outage.3);
-            outage.3 = next.3;
-        }
-        is_joined
-    });
-    late
+/// One append of a record.
+#[derive(Clone, Copy)]
+struct Copy {
+    stint: StintId,
+    offset: Offset,
+    /// The offset of the last record of its batch. A batch is committed as a whole, as in Kafka.
+    last_of_batch: Offset,
 }
 
-/// How the wait of a valid record ends.
-#[derive(Clone, Copy, PartialEq)]
-enum Ending {
-    /// The record is done, or still waits at the end of the run.
-    Kept,
-    Failed,
-    Lost,
+#[derive(Clone, Default)]
+pub(super) struct Record {
+    pub offered: SimTime,
+    /// The time of `offered`, or for a mirror the end of its previous batch if that is later.
+    pub waits_from: SimTime,
+    pub acknowledged: Option<SimTime>,
+    pub failed: Option<SimTime>,
+    pub committed: Option<SimTime>,
+    /// When it was discarded, or when a leader lacked it after its acknowledgement and before its commit.
+    pub lost: Option<SimTime>,
+    /// Whether it was rejected for its size or timestamp.
+    pub is_invalid: bool,
+    is_discarded: bool,
+    copies: Vec<Copy>,
 }
 
-/// What became of the records of some producers.
-struct RecordOutcomes {
-    records: RecordCounts,
-    wait_max: Option<SimDuration>,
-    /// The partition, the start and the end of each outage, sorted.
-    outages: Vec<(PartitionIndex, SimTime, SimTime)>,
+impl Record {
+    pub(super) fn was_appended(&self) -> bool {
+        !self.copies.is_empty()
+    }
+
+    fn is_in(&self, log: &RecordSet) -> bool {
+        self.copies
+            .iter()
+            .any(|copy| log.has(Some(copy.stint), copy.offset))
+    }
+}
+
+/// The records of one producer for one partition.
+#[derive(Default)]
+pub(super) struct StreamRecords {
+    /// The records that entered the producer's buffer, by their numbers.
+    pub accepted: Vec<Record>,
+    /// The offers of the records that still wait in `send`.
+    pub blocked: VecDeque<SimTime>,
+    /// The offer and the failure of each record that `send` refused, by the number of the next accepted one.
+    pub refused: BTreeMap<usize, Vec<(SimTime, SimTime)>>,
+    /// When the last batch got its outcome.
+    pub last_outcome: SimTime,
+    /// The number after the highest record that any leader has appended.
+    appended_end: usize,
+    duplicated: i64,
+    reordered: i64,
+    /// For a mirror: the source record of each number.
+    origins: BTreeMap<u64, Run>,
+    /// For a mirror: the source records that the target has appended, and the offsets that hold no record.
+    copied: RecordSet,
+    /// For a mirror: the source offset below which it has passed all records.
+    passed: Offset,
 }
 
 #[derive(Default)]
-pub(crate) struct NaiveChecker {
-    /// By producer.
+pub(super) struct Records {
+    pub streams: BTreeMap<Stream, StreamRecords>,
+    /// The number of producers that belong to no mirror. They come first.
+    applications: u32,
     acks: Vec<Acks>,
-    /// By producer: a longer wait is late.
-    late_after: Vec<SimDuration>,
-    /// When each record was offered, by producer and partition.
-    offered: BTreeMap<(u32, PartitionIndex), Vec<SimTime>>,
-    blocked: BTreeMap<(u32, PartitionIndex), VecDeque<SimTime>>,
-    acknowledged: BTreeSet<RecordId>,
-    failed: BTreeSet<RecordId>,
-    discarded: BTreeSet<RecordId>,
-    /// One entry for each extra copy.
-    duplicated: Vec<RecordId>,
-    /// When each record got its callback, was first committed, or was lost without a commit.
-    completed: BTreeMap<RecordId, SimTime>,
-    committed: BTreeMap<RecordId, SimTime>,
-    lost: BTreeMap<RecordId, SimTime>,
-    invalid: BTreeSet<RecordId>,
+    stored: Vec<Offset>,
+    /// The source partition of each stream of a mirror.
+    sources: BTreeMap<Stream, PartitionIndex>,
+    /// By partition: the records that wait in a producer or in the network, and that no leader has appended yet.
+    pub unwritten: Vec<i64>,
+    /// The batches that no leader has committed, by the position of their last record.
+    uncommitted: BTreeMap<(PartitionIndex, StintId, Offset), Batch>,
     /// The acknowledged records that are neither committed nor lost.
-    uncommitted: BTreeSet<RecordId>,
-    /// The offer and the failure of each refused record, by the record that follows it.
-    refusals: BTreeMap<RecordId, Vec<(SimTime, SimTime)>>,
-    content: BTreeMap<Position, RecordId>,
-    /// By the position of its last record. A batch is committed as a whole, as in Kafka.
-    batches: BTreeMap<Position, Batch>,
-    /// Every position at which a leader appended the record.
-    copies: BTreeMap<RecordId, Vec<Position>>,
-    /// By partition and broker.
-    logs: BTreeMap<(PartitionIndex, i32), Vec<Position>>,
-    /// The replicas that set their latest high watermark as a leader.
-    leaders: BTreeSet<(PartitionIndex, i32)>,
-    elected: Vec<i32>,
-    /// Broker, epoch, and its log when it resigned.
-    latest: Vec<(i32, i32, Option<Vec<Position>>)>,
-    read: BTreeSet<(u32, Position)>,
-    read_again: u64,
-    expired: BTreeSet<Position>,
+    at_risk: BTreeSet<(Stream, usize)>,
+    /// The latencies that count, and the longest acknowledged one for each value of `acks`.
+    latencies: Vec<SimDuration>,
+    slowest: [Option<SimDuration>; 3],
+    /// The counts of events that need no further computation.
+    tallies: BTreeMap<MetricId, i64>,
 }
 
-fn ids(batch: Batch) -> impl Iterator<Item = RecordId> {
-    (batch.first..batch.first + u64::from(batch.records))
-        .map(move |at| (batch.stream.producer, batch.stream.partition, at))
+fn numbers(batch: Batch) -> std::ops::Range<usize> {
+    batch.first as usize..batch.first as usize + batch.records as usize
 }
 
-fn positions(partition: PartitionIndex, span: Span) -> impl Iterator<Item = Position> {
-    (span.start..span.end).map(move |offset| (partition, span.stint, offset))
+fn is_invalid(error: Option<ProduceError>) -> bool {
+    error.is_some_and(ProduceError::means_invalid_record)
 }
 
-fn replica(partition: PartitionIndex, broker: i32) -> PartitionReplica {
-    PartitionReplica { partition, broker }
-}
+impl Records {
+    pub(super) fn new(spec: &ClusterSpec) -> Self {
+        let mut sources = BTreeMap::new();
+        for producer in 0..spec.producers.len() as u32 {
+            for &(source, target) in spec.lag.copied_by(producer) {
+                let partition = spec.partition_index(target);
+                sources.insert(
+                    Stream {
+                        producer,
+                        partition,
+                    },
+                    spec.partition_index(source),
+                );
+            }
+        }
 
-impl NaiveChecker {
-    pub(crate) fn new(spec: &ClusterSpec) -> Self {
-        let leaders = spec.partitions().map(|partition| partition.replicas[0]);
-        NaiveChecker {
+        let topics = spec.topics.iter();
+        let stored = topics.flat_map(|topic| {
+            (0..topic.partitions.len()).map(|number| topic.stored_records(number))
+        });
+        let tallied = [
+            RecordsAppended,
+            RequestsAcked,
+            RequestTimeouts,
+            NotEnoughReplicas,
+            NotLeaderErrors,
+            OutOfOrderErrors,
+        ];
+        Records {
+            applications: spec.application_producers().len() as u32,
             acks: spec
                 .producers
                 .iter()
                 .map(|producer| producer.settings.acks)
                 .collect(),
-            late_after: spec
-                .producers
-                .iter()
-                .map(|producer| spec.outage_threshold + producer.settings.linger)
-                .collect(),
-            latest: leaders.clone().map(|broker| (broker, 0, None)).collect(),
-            elected: leaders.collect(),
-            ..NaiveChecker::default()
+            stored: stored.collect(),
+            sources,
+            unwritten: vec![0; spec.partitions().count()],
+            tallies: tallied.map(|id| (id, 0)).into(),
+            ..Records::default()
         }
     }
 
-    /// Fails unless the run that it observed has the same counts, waits and outages, in total and for each producer.
-    pub(crate) fn compare(
-        &self,
+    pub(super) fn is_mirror(&self, stream: Stream) -> bool {
+        stream.producer >= self.applications
+    }
+
+    fn stream(&mut self, stream: Stream) -> &mut StreamRecords {
+        self.streams.entry(stream).or_default()
+    }
+
+    fn tally(&mut self, id: MetricId, amount: i64) {
+        *self.tallies.get_mut(&id).unwrap() += amount;
+    }
+
+    pub(super) fn event(
+        &mut self,
         spec: &ClusterSpec,
-        summary: &RunSummary,
-    ) -> Result<(), TestCaseError> {
-        let found = &summary.history;
-        let waits = self.waits(SimTime::from_nanos(summary.duration_ns));
-        let kept = self.kept();
-
-        let all = self.results(spec, found, &waits, &kept, |_| true);
-        let expected = RecordCounts {
-            diverged: found.records.diverged,
-            ..all.records
-        };
-        prop_assert_eq!(found.records, expected);
-        prop_assert_eq!(found.outages.wait_max, all.wait_max.unwrap_or_default());
-        let outages = found
-            .outages
-            .observed
-            .iter()
-            .map(|(partition, outage)| (partition, outage.from, outage.until));
-        prop_assert_eq!(outages.into_iter().collect::<Vec<_>>(), all.outages);
-
-        for (index, producer) in (0..).zip(&found.producers) {
-            let own = self.results(spec, found, &waits, &kept, |other| other == index);
-            prop_assert!(!producer.has_unknown_losses);
-            prop_assert_eq!(producer.records, own.records);
-            prop_assert_eq!(producer.waits.wait_max, own.wait_max);
-            let outages = producer
-                .waits
-                .by_partition
-                .iter()
-                .flat_map(|(partition, timeline)| {
-                    timeline
-                        .listed()
-                        .iter()
-                        .map(|outage| (*partition, outage.from, outage.until))
-                });
-            prop_assert_eq!(outages.into_iter().collect::<Vec<_>>(), own.outages);
-        }
-
-        let surviving = self.surviving();
-        let read_and_lost = self
-            .read
-            .iter()
-            .filter(|(_, position)| !surviving.contains(position))
-            .count();
-        prop_assert_eq!(
-            (found.reads.lost, found.reads.again),
-            (read_and_lost as u64, self.read_again)
-        );
-        let sum = |of: fn(IntervalTotals) -> u64| {
-            found
-                .overview
-                .iter()
-                .chain(found.overview.settling())
-                .map(|(_, interval)| of(interval))
-                .sum::<u64>()
-        };
-        prop_assert_eq!(
-            (
-                sum(|interval| interval.offered),
-                sum(|interval| interval.lost)
-            ),
-            (expected.offered, expected.lost)
-        );
-        Ok(())
-    }
-
-    /// Returns the results of the producers for which `is_selected` is true.
-    fn results(
-        &self,
-        spec: &ClusterSpec,
-        found: &Findings,
-        waits: &[Wait],
-        kept: &BTreeSet<RecordId>,
-        is_selected: impl Fn(u32) -> bool,
-    ) -> RecordOutcomes {
-        let count = |ids: &mut dyn Iterator<Item = &RecordId>| {
-            ids.filter(|id| is_selected(id.0)).count() as u64
-        };
-        let length = |producer: u32, records: usize| {
-            if is_selected(producer) {
-                records as u64
-            } else {
-                0
-            }
-        };
-        let buffered: u64 = self
-            .offered
-            .iter()
-            .map(|(key, times)| length(key.0, times.len()))
-            .sum();
-        let blocked: u64 = self
-            .blocked
-            .iter()
-            .map(|(key, times)| length(key.0, times.len()))
-            .sum();
-        let refused: u64 = self
-            .refusals
-            .iter()
-            .map(|(id, times)| length(id.0, times.len()))
-            .sum();
-        let in_transit = count(&mut self.acknowledged.iter().filter(|id| self.is_in_transit(id)));
-
-        let mut wait_max = None;
-        let mut late = Vec::new();
-        for &wait @ (producer, _, from, until, _) in waits.iter().filter(|wait| is_selected(wait.0))
-        {
-            wait_max = wait_max.max(Some(until - from));
-            if until - from > self.late_after[producer as usize] {
-                late.push(wait);
-            }
-        }
-
-        let records = RecordCounts {
-            offered: buffered + blocked + refused,
-            kept: count(&mut self.acknowledged.intersection(kept)),
-            lost: count(&mut self.acknowledged.difference(kept)) - in_transit,
-            failed: count(&mut self.failed.iter()) + refused,
-            pending: buffered + blocked + in_transit - count(&mut self.completed.keys()),
-            failed_but_written: count(&mut self.failed.intersection(kept)),
-            delayed: late.len() as u64,
-            duplicated: count(&mut self.duplicated.iter()),
-            ..RecordCounts::default()
-        };
-
-        let is_impaired = |partition: PartitionIndex, from, until| {
-            let mut periods = found.outages.impaired.partitions[partition].listed().iter();
-            periods.any(|period| period.from <= from && until <= period.until)
-        };
-        let mut of_producers = Vec::new();
-        for own in late.chunk_by(|one, other| one.0 == other.0) {
-            of_producers.extend(merged(own.to_vec(), |partition, from, until| {
-                until - from <= spec.outage_threshold || is_impaired(partition, from, until)
-            }));
-        }
-        let outages = merged(of_producers, is_impaired).into_iter();
-        RecordOutcomes {
-            records,
-            wait_max,
-            outages: outages.map(|wait| (wait.1, wait.2, wait.3)).collect(),
-        }
-    }
-
-    /// Returns when the oldest lost record was offered.
-    pub(crate) fn first_lost_offer(&self) -> Option<SimTime> {
-        let kept = self.kept();
-        let lost = self
-            .acknowledged
-            .difference(&kept)
-            .filter(|id| !self.is_in_transit(id));
-        lost.map(|id| self.offered[&(id.0, id.1)][id.2 as usize])
-            .min()
-    }
-
-    fn kept(&self) -> BTreeSet<RecordId> {
-        self.surviving()
-            .iter()
-            .map(|position| self.content[position])
-            .collect()
-    }
-
-    fn is_in_transit(&self, id: &RecordId) -> bool {
-        self.acks[id.0 as usize] == Acks::None
-            && !self.copies.contains_key(id)
-            && !self.discarded.contains(id)
-    }
-
-    fn lead(&mut self, at: SimTime, replica: PartitionReplica, epoch: i32) {
-        let latest = &mut self.latest[replica.partition];
-        if epoch >= latest.1 {
-            *latest = (replica.broker, epoch, None);
-        }
-        self.find_lost(at, self.uncommitted.clone());
-    }
-
-    fn log(&mut self, replica: PartitionReplica) -> &mut Vec<Position> {
-        self.logs
-            .entry((replica.partition, replica.broker))
-            .or_default()
-    }
-
-    fn unblock(&mut self, stream: Stream, records: u32) -> Vec<SimTime> {
-        self.blocked
-            .get_mut(&(stream.producer, stream.partition))
-            .unwrap()
-            .drain(..records as usize)
-            .collect()
-    }
-
-    fn complete(&mut self, at: SimTime, batch: Batch) {
-        self.completed.extend(ids(batch).map(|id| (id, at)));
-    }
-
-    fn reject(&mut self, batch: Batch, error: Option<ProduceError>) {
-        if error.is_some_and(ProduceError::means_invalid_record) {
-            self.invalid.extend(ids(batch));
-        }
-    }
-
-    /// Marks the uncommitted records as lost that were appended, but whose batch the latest leader lacks.
-    fn find_lost(&mut self, at: SimTime, candidates: impl IntoIterator<Item = RecordId>) {
-        for id in candidates {
-            let (leader, _, resigned) = &self.latest[id.1];
-            let log = resigned.as_ref().or(self.logs.get(&(id.1, *leader)));
-            // Before Kafka 0.11 a leader can have only the start of a batch, which it then never commits as a whole.
-            let has = |copy: &Position| {
-                let (last, _) = self.batches.range(copy..).next().unwrap();
-                log.and_then(|records| records.get(last.2 as usize)) == Some(last)
-            };
-            if self
-                .copies
-                .get(&id)
-                .is_some_and(|copies| !copies.iter().any(has))
-                && self.uncommitted.remove(&id)
-            {
-                self.lost.insert(id, at);
-            }
-        }
-    }
-
-    /// Returns the wait of each valid record.
-    pub(crate) fn waits(&self, end: SimTime) -> Vec<Wait> {
-        let mut waits = Vec::new();
-        let all_keys = self
-            .offered
-            .keys()
-            .chain(self.blocked.keys())
-            .collect::<BTreeSet<_>>();
-        for key @ &(producer, partition) in all_keys {
-            // The offer, the end, and whether the record failed or was lost.
-            let mut records = Vec::new();
-            let times = self.offered.get(key).map_or(&[][..], |times| times);
-            for number in 0..=times.len() {
-                let id = (producer, partition, number as u64);
-                records.extend(
-                    self.refusals
-                        .get(&id)
-                        .into_iter()
-                        .flatten()
-                        .map(|&(from, until)| (from, until, Ending::Failed)),
-                );
-                let Some(&from) = times.get(number).filter(|_| !self.invalid.contains(&id)) else {
-                    continue;
-                };
-                records.push(
-                    match (
-                        self.completed.get(&id),
-                        self.lost.get(&id),
-                        self.committed.get(&id),
-                    ) {
-                        (Some(&at), ..) if self.failed.contains(&id) => (from, at, Ending::Failed),
-                        (_, Some(&at), _) => (from, at, Ending::Lost),
-                        (Some(&one), _, Some(&other)) => (from, one.max(other), Ending::Kept),
-                        // A record with acks=0 never reached a broker.
-                        (Some(_), ..) if !self.copies.contains_key(&id) => {
-                            (from, end, Ending::Lost)
-                        }
-                        _ => (from, end, Ending::Kept),
-                    },
-                );
-            }
-            records.extend(
-                self.blocked
-                    .get(key)
-                    .into_iter()
-                    .flatten()
-                    .map(|&from| (from, end, Ending::Kept)),
-            );
-
-            let is_dropped = |record: &(_, _, Ending)| record.2 != Ending::Kept;
-            let mut next = end;
-            let mut is_next_on_time = false;
-            for series in records
-                .chunk_by(|one, other| is_dropped(one) && is_dropped(other))
-                .rev()
-            {
-                let last = series.iter().map(|record| record.1).max().unwrap();
-                next = if is_dropped(&series[0]) {
-                    next.min(last)
-                } else {
-                    last
-                };
-                for &(from, own_end, ending) in series {
-                    let until = match ending {
-                        Ending::Failed => next.max(own_end),
-                        Ending::Kept | Ending::Lost => next,
-                    };
-                    let is_dropped = ending != Ending::Kept;
-                    waits.push((
-                        producer,
-                        partition,
-                        from,
-                        until,
-                        is_dropped && !is_next_on_time,
-                    ));
-                    if !is_dropped {
-                        is_next_on_time = until - from <= self.late_after[producer as usize];
-                    }
-                }
-            }
-        }
-        waits
-    }
-
-    fn surviving(&self) -> BTreeSet<Position> {
-        let anywhere: BTreeSet<&Position> = self.logs.values().flatten().collect();
-        // Records that retention deleted are not lost.
-        let mut surviving = self.expired.clone();
-        for (partition, (&elected, (latest, _, resigned))) in
-            PartitionIndex::enumerate(self.elected.iter().zip(&self.latest))
-        {
-            surviving.extend(self.logs.get(&(partition, elected)).into_iter().flatten());
-            let before = resigned
-                .as_ref()
-                .or(self.logs.get(&(partition, *latest)))
-                .into_iter()
-                .flatten();
-            surviving.extend(before.filter(|position| anywhere.contains(position)));
-        }
-        surviving
-    }
-}
-
-impl Observer for NaiveChecker {
-    fn interest(&self) -> Interest {
-        Interest {
-            records: true,
-            ..Interest::default()
-        }
-    }
-
-    #[expect(clippy::too_many_lines, reason = "one arm for each event")]
-    fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        match event {
-            Event::Record(event) => {
-                let key = |stream: Stream| (stream.producer, stream.partition);
-                match *event {
-                    RecordEvent::Sent { stream, records } => self
-                        .offered
-                        .entry(key(stream))
-                        .or_default()
-                        .extend(vec![at; records as usize]),
-                    RecordEvent::Blocked {
-                        stream, records, ..
-                    } => self
-                        .blocked
-                        .entry(key(stream))
-                        .or_default()
-                        .extend(vec![at; records as usize]),
-                    RecordEvent::Unblocked { stream, records } => {
-                        let times = self.unblock(stream, records);
-                        self.offered.entry(key(stream)).or_default().extend(times);
-                    }
-                    RecordEvent::Refused { stream, records } => {
-                        let times = self.unblock(stream, records);
-                        let next = self.offered.get(&key(stream)).map_or(0, Vec::len) as u64;
-                        self.refusals
-                            .entry((stream.producer, stream.partition, next))
-                            .or_default()
-                            .extend(times.into_iter().map(|since| (since, at)));
-                    }
-                    RecordEvent::Acknowledged { batch, .. } => {
-                        self.complete(at, batch);
-                        self.acknowledged.extend(ids(batch));
-                        self.uncommitted
-                            .extend(ids(batch).filter(|id| !self.committed.contains_key(id)));
-                        self.find_lost(at, ids(batch));
-                    }
-                    RecordEvent::Failed { batch, error, .. } => {
-                        self.reject(batch, error);
-                        self.complete(at, batch);
-                        self.failed.extend(ids(batch));
-                    }
-                    RecordEvent::Discarded { batch, error } => {
-                        self.reject(batch, error);
-                        self.discarded.extend(ids(batch));
-                        self.lost.extend(ids(batch).map(|id| (id, at)));
-                    }
-                    RecordEvent::HighWatermark {
-                        replica,
-                        is_serving_leader: false,
-                        ..
-                    } => _ = self.leaders.remove(&(replica.partition, replica.broker)),
-                    RecordEvent::HighWatermark {
-                        replica,
-                        from,
-                        offset,
-                        is_serving_leader: true,
-                    } => {
-                        let id = (replica.partition, replica.broker);
-                        // A new leader also commits what its high watermark covered as a follower.
-                        let is_new = self.leaders.insert(id);
-                        let from = from.filter(|_| !is_new).unwrap_or(0);
-                        let log = self.logs.entry(id).or_default();
-                        for position in log.iter().take(offset as usize).skip(from as usize) {
-                            for id in self
-                                .batches
-                                .get(position)
-                                .copied()
-                                .into_iter()
-                                .flat_map(ids)
-                            {
-                                self.committed.entry(id).or_insert(at);
-                                self.uncommitted.remove(&id);
-                            }
-                        }
-                    }
-                    RecordEvent::Appended {
-                        replica,
-                        span,
-                        batch,
-                    } => {
-                        for (position, id) in positions(replica.partition, span).zip(ids(batch)) {
-                            let log = self.logs.entry((replica.partition, replica.broker));
-                            let (log, copies) =
-                                (log.or_default(), self.copies.entry(id).or_default());
-                            let is_in_log =
-                                |copy: &Position| log.get(copy.2 as usize) == Some(copy);
-                            self.duplicated
-                                .extend(copies.iter().any(is_in_log).then_some(id));
-                            copies.push(position);
-                            log.push(position);
-                            self.content.insert(position, id);
-                        }
-                        self.batches
-                            .insert((replica.partition, span.stint, span.end - 1), batch);
-                        self.find_lost(at, ids(batch));
-                    }
-                    RecordEvent::Expired { partition, span } => {
-                        self.expired.extend(positions(partition, span))
-                    }
-                    RecordEvent::Replicated { replica, span } => {
-                        self.log(replica).extend(positions(replica.partition, span))
-                    }
-                    RecordEvent::Read {
-                        consumer,
-                        partition,
-                        span,
-                    } => {
-                        for position in positions(partition, span) {
-                            self.read_again += u64::from(!self.read.insert((consumer, position)));
-                        }
-                    }
-                    _ => {}
-                }
-            }
-            Event::Change(Change::Truncation(truncation)) => self
-                .log(replica(truncation.partition, truncation.broker))
-                .truncate(truncation.to as usize),
-            &Event::Change(Change::LogDeleted {
-                partition, broker, ..
-            }) => self.log(replica(partition, broker)).clear(),
-            &Event::Change(Change::Election(LeaderChange {
-                partition,
-                to: Some(broker),
-                ..
-            })) => self.elected[partition] = broker,
-            Event::Change(Change::Role(role)) if role.leads && !role.is_starting => {
-                self.lead(at, replica(role.partition, role.broker), role.leader_epoch)
-            }
-            &Event::Evidence(Evidence::LeaderServes { replica, epoch }) => {
-                self.lead(at, replica, epoch)
-            }
-            Event::Change(Change::Role(role))
-                if !role.leads && self.latest[role.partition].0 == role.broker =>
-            {
-                let log = self.log(replica(role.partition, role.broker)).clone();
-                self.latest[role.partition].2.get_or_insert(log);
+        cluster: &Cluster,
+        at: SimTime,
+        event: &Event<'_>,
+    ) {
+        match *event {
+            Event::Record(event) => self.on_record(spec, cluster, at, event),
+            Event::Change(Change::Role(_)) | Event::Evidence(Evidence::LeaderServes { .. }) => {
+                self.find_lost(cluster, at, self.at_risk.clone())
             }
             _ => {}
+        }
+    }
+
+    fn on_record(
+        &mut self,
+        spec: &ClusterSpec,
+        cluster: &Cluster,
+        at: SimTime,
+        event: RecordEvent,
+    ) {
+        let offered_at = |offered| Record {
+            offered,
+            waits_from: offered,
+            ..Record::default()
+        };
+        match event {
+            RecordEvent::Sent { stream, records } => {
+                self.unwritten[stream.partition] += i64::from(records);
+                self.stream(stream)
+                    .accepted
+                    .extend(vec![offered_at(at); records as usize]);
+            }
+            RecordEvent::Blocked {
+                stream, records, ..
+            } => {
+                self.unwritten[stream.partition] += i64::from(records);
+                self.stream(stream)
+                    .blocked
+                    .extend(vec![at; records as usize]);
+            }
+            RecordEvent::Unblocked { stream, records } => {
+                let stream = self.stream(stream);
+                stream
+                    .accepted
+                    .extend(stream.blocked.drain(..records as usize).map(offered_at));
+            }
+            RecordEvent::Refused { stream, records } => {
+                self.unwritten[stream.partition] -= i64::from(records);
+                for _ in 0..records {
+                    let own = self.stream(stream);
+                    let offered = own.blocked.pop_front().unwrap();
+                    own.refused
+                        .entry(own.accepted.len())
+                        .or_default()
+                        .push((offered, at));
+                    self.add_unacknowledged(spec, stream, at - offered);
+                }
+            }
+
+            RecordEvent::AttemptFailed { error, .. } => self.on_error(error),
+            RecordEvent::Acknowledged { batch, .. } => self.on_acknowledged(cluster, at, batch),
+            RecordEvent::Failed { batch, error, .. } => {
+                for number in numbers(batch) {
+                    let record = self.complete(batch.stream, number, at);
+                    record.failed = Some(at);
+                    record.is_invalid = is_invalid(error);
+                    let (latency, was_appended) = (at - record.offered, record.was_appended());
+                    self.unwritten[batch.stream.partition] -= i64::from(!was_appended);
+                    self.add_unacknowledged(spec, batch.stream, latency);
+                }
+                self.stream(batch.stream).last_outcome = at;
+            }
+            RecordEvent::Discarded { batch, error } => {
+                self.unwritten[batch.stream.partition] -= i64::from(batch.records);
+                let stream = self.stream(batch.stream);
+                for number in numbers(batch) {
+                    let record = &mut stream.accepted[number];
+                    record.is_invalid = is_invalid(error);
+                    record.is_discarded = true;
+                    record.lost = Some(at);
+                    let origin = stream.origins.get(&(number as u64));
+                    stream.passed = stream.passed.max(origin.map_or(0, |run| run.offsets.end));
+                }
+            }
+
+            RecordEvent::Appended {
+                replica,
+                span,
+                batch,
+            } => self.on_appended(cluster, at, replica, span, batch),
+            RecordEvent::HighWatermark {
+                replica,
+                offset,
+                is_serving_leader: true,
+                ..
+            } => self.commit(cluster, at, replica, offset),
+            RecordEvent::Forwarded {
+                stream,
+                first,
+                span,
+            } => {
+                let records = cluster[self.sources[&stream]].records(span);
+                let stream = self.stream(stream);
+                let Some(first) = first else {
+                    return stream.copied.add_all(records);
+                };
+                let single = records.0.iter().flat_map(|run| {
+                    run.offsets
+                        .clone()
+                        .map(|offset| Run::one(run.stint, offset))
+                });
+                stream.origins.split_off(&first);
+                stream.origins.extend((first..).zip(single));
+            }
+            RecordEvent::MirrorMoved { stream, offset } => self.stream(stream).passed = offset,
+            _ => {}
+        }
+    }
+
+    fn on_error(&mut self, error: Option<ProduceError>) {
+        use ProduceError as Error;
+        let id = match error {
+            Some(Error::RequestTimedOut) => RequestTimeouts,
+            Some(Error::NotEnoughReplicas | Error::NotEnoughReplicasAfterAppend) => {
+                NotEnoughReplicas
+            }
+            Some(Error::NotLeaderOrFollower) => NotLeaderErrors,
+            Some(Error::OutOfOrderSequenceNumber) => OutOfOrderErrors,
+            _ => return,
+        };
+        self.tally(id, 1);
+    }
+
+    /// Returns a record that gets its outcome.
+    fn complete(&mut self, stream: Stream, number: usize, at: SimTime) -> &mut Record {
+        let is_mirror = self.is_mirror(stream);
+        let stream = self.stream(stream);
+        let record = &mut stream.accepted[number];
+        if is_mirror {
+            record.waits_from = record.offered.max(stream.last_outcome).min(at);
+        }
+        record
+    }
+
+    fn on_acknowledged(&mut self, cluster: &Cluster, at: SimTime, batch: Batch) {
+        let stream = batch.stream;
+        self.tally(RequestsAcked, 1);
+        for number in numbers(batch) {
+            let record = self.complete(stream, number, at);
+            record.acknowledged = Some(at);
+            let latency = at - record.offered;
+            if record.committed.is_none() {
+                self.at_risk.insert((stream, number));
+            }
+            if !self.is_mirror(stream) {
+                self.latencies.push(latency);
+                let slowest = &mut self.slowest[self.acks[stream.producer as usize] as usize];
+                *slowest = Some(latency).max(*slowest);
+            }
+        }
+        self.stream(stream).last_outcome = at;
+        self.find_lost(cluster, at, numbers(batch).map(|number| (stream, number)));
+    }
+
+    /// Whether the wait of a failed or pending record is long: late, or longer than every acknowledged one so far.
+    fn is_long(&self, spec: &ClusterSpec, stream: Stream, latency: SimDuration) -> bool {
+        let settings = &spec.producers[stream.producer as usize].settings;
+        let slowest = self.slowest[settings.acks as usize].filter(|slowest| !slowest.is_zero());
+        let is_late = latency > spec.outage_threshold + settings.linger;
+        !self.is_mirror(stream) && (is_late || slowest.is_some_and(|slowest| latency > slowest))
+    }
+
+    fn add_unacknowledged(&mut self, spec: &ClusterSpec, stream: Stream, latency: SimDuration) {
+        if self.is_long(spec, stream, latency) {
+            self.latencies.push(latency);
+        }
+    }
+
+    fn on_appended(
+        &mut self,
+        cluster: &Cluster,
+        at: SimTime,
+        replica: PartitionReplica,
+        span: Span,
+        batch: Batch,
+    ) {
+        let log = &cluster[replica.partition].replicas[&replica.broker].log;
+        let last_of_batch = span.end - 1;
+        self.tally(RecordsAppended, batch.records.into());
+        self.uncommitted
+            .insert((replica.partition, span.stint, last_of_batch), batch);
+
+        let stream = self.streams.get_mut(&batch.stream).unwrap();
+        let later = numbers(batch).end..stream.appended_end.max(numbers(batch).end);
+        let is_overtaken = stream.accepted[later]
+            .iter()
+            .any(|record| record.is_in(log));
+        stream.appended_end = stream.appended_end.max(numbers(batch).end);
+
+        for (number, offset) in numbers(batch).zip(span.start..) {
+            let record = &mut stream.accepted[number];
+            let mut is_duplicate = record.is_in(log);
+            if !record.was_appended() {
+                self.unwritten[replica.partition] -= i64::from(record.failed.is_none());
+                if let Some(origin) = stream.origins.get(&(number as u64)) {
+                    is_duplicate = stream.copied.add(origin.clone()) > 0;
+                    stream.passed = stream.passed.max(origin.offsets.end);
+                }
+            }
+            stream.duplicated += i64::from(is_duplicate);
+            stream.reordered += i64::from(is_overtaken && !is_duplicate);
+            record.copies.push(Copy {
+                stint: span.stint,
+                offset,
+                last_of_batch,
+            });
+        }
+        self.find_lost(
+            cluster,
+            at,
+            numbers(batch).map(|number| (batch.stream, number)),
+        );
+    }
+
+    /// Commits the batches below a leader's high watermark.
+    fn commit(
+        &mut self,
+        cluster: &Cluster,
+        at: SimTime,
+        leader: PartitionReplica,
+        high_watermark: Offset,
+    ) {
+        let partition = leader.partition;
+        for run in cluster[partition].replicas[&leader.broker]
+            .log
+            .at(0..high_watermark)
+            .0
+        {
+            let Some(stint) = run.stint else { continue };
+            let positions =
+                (partition, stint, run.offsets.start)..(partition, stint, run.offsets.end);
+            for (_, batch) in self.uncommitted.extract_if(positions, |_, _| true) {
+                let stream = self.streams.get_mut(&batch.stream).unwrap();
+                for number in numbers(batch) {
+                    stream.accepted[number].committed.get_or_insert(at);
+                    self.at_risk.remove(&(batch.stream, number));
+                }
+            }
+        }
+    }
+
+    /// Marks the records at risk as lost that were appended, but whose batch the latest leader lacks.
+    fn find_lost(
+        &mut self,
+        cluster: &Cluster,
+        at: SimTime,
+        records: impl IntoIterator<Item = (Stream, usize)>,
+    ) {
+        for id @ (stream, number) in records {
+            let log = cluster[stream.partition].served_log();
+            let record = &mut self.streams.get_mut(&stream).unwrap().accepted[number];
+            let mut copies = record.copies.iter();
+            let is_gone = !copies.any(|copy| log.has(Some(copy.stint), copy.last_of_batch));
+            if record.was_appended() && is_gone && self.at_risk.remove(&id) {
+                record.lost = Some(at);
+            }
+        }
+    }
+
+    /// Whether a record with `acks=0` is still on its way to a broker.
+    fn is_in_transit(&self, stream: Stream, record: &Record) -> bool {
+        self.acks[stream.producer as usize] == Acks::None
+            && !record.was_appended()
+            && !record.is_discarded
+    }
+
+    /// Returns the metric that counts a record's outcome; `None` if a mirror has to offer it again.
+    fn outcome(&self, stream: Stream, record: &Record, surviving: &RecordSet) -> Option<MetricId> {
+        match (record.acknowledged, record.failed) {
+            (_, Some(_)) if self.is_mirror(stream) => None,
+            (_, Some(_)) => Some(RecordsFailed),
+            (Some(_), _) if record.is_in(surviving) => Some(RecordsKept),
+            (Some(_), _) if !self.is_in_transit(stream, record) => Some(RecordsLost),
+            _ => Some(RecordsPending),
+        }
+    }
+
+    pub(super) fn first_lost_offer(&self, cluster: &Cluster) -> Option<SimTime> {
+        let firsts = self.streams.iter().filter_map(|(&stream, records)| {
+            let surviving = cluster[stream.partition].surviving();
+            let mut records = records.accepted.iter();
+            records.find(|record| self.outcome(stream, record, &surviving) == Some(RecordsLost))
+        });
+        firsts.map(|record| record.offered).min()
+    }
+
+    /// Adds the outcomes of the records of the producers that `is_selected`.
+    pub(super) fn add(
+        &self,
+        values: &mut Values,
+        cluster: &Cluster,
+        is_selected: impl Fn(u32) -> bool,
+    ) {
+        let outcomes = [RecordsKept, RecordsLost, RecordsFailed, RecordsPending];
+        let others = [
+            RecordsAcked,
+            RecordsFailedButWritten,
+            RecordsDuplicated,
+            RecordsReordered,
+        ];
+        let mut counts: BTreeMap<_, i64> =
+            outcomes.iter().chain(&others).map(|&id| (id, 0)).collect();
+        let mut add = |id, amount: i64| *counts.get_mut(&id).unwrap() += amount;
+
+        for (&stream, records) in self
+            .streams
+            .iter()
+            .filter(|(stream, _)| is_selected(stream.producer))
+        {
+            let surviving = cluster[stream.partition].surviving();
+            for record in &records.accepted {
+                let Some(outcome) = self.outcome(stream, record, &surviving) else {
+                    continue;
+                };
+                add(outcome, 1);
+                add(RecordsAcked, record.acknowledged.is_some().into());
+                add(
+                    RecordsFailedButWritten,
+                    (outcome == RecordsFailed && record.is_in(&surviving)).into(),
+                );
+            }
+            if !self.is_mirror(stream) {
+                add(
+                    RecordsFailed,
+                    records.refused.values().flatten().count() as i64,
+                );
+            }
+            add(RecordsPending, records.blocked.len() as i64);
+            add(RecordsDuplicated, records.duplicated);
+            add(RecordsReordered, records.reordered);
+        }
+
+        values.insert(
+            RecordsOffered,
+            count(outcomes.iter().map(|id| counts[id]).sum::<i64>()),
+        );
+        values.extend(counts.into_iter().map(|(id, value)| (id, count(value))));
+    }
+
+    /// Adds the records that topics had at time 0. They belong to no producer.
+    pub(super) fn add_stored(&self, values: &mut Values, cluster: &Cluster) {
+        let stored: Offset = self.stored.iter().sum();
+        let partitions = cluster.partitions.iter().zip(&self.stored);
+        let lost: Offset = partitions
+            .map(|(partition, &end)| RecordSet::stored(end).without(&partition.surviving()).len())
+            .sum();
+
+        values.insert(RecordsStored, count(stored));
+        for (id, more) in [(RecordsKept, stored - lost), (RecordsLost, lost)] {
+            let Expected::Between(value, _) = values[&id] else {
+                unreachable!()
+            };
+            values.insert(id, count(value as i64 + more));
+        }
+    }
+
+    /// Adds the metrics that exist only for the whole cluster.
+    pub(super) fn add_totals(
+        &self,
+        values: &mut Values,
+        spec: &ClusterSpec,
+        cluster: &Cluster,
+        end: SimTime,
+    ) {
+        values.extend(self.tallies.iter().map(|(&id, &value)| (id, count(value))));
+        if let Expected::Between(acknowledged, _) = values[&RecordsAcked] {
+            let rate = acknowledged / (end.as_nanos() as f64 / 1e9);
+            values.insert(RecordsAckedPerS, Expected::Between(rate, rate));
+        }
+        self.add_latencies(values, spec, end);
+
+        let [mut duplicated, mut skipped] = [0; 2];
+        for (stream, records) in self
+            .streams
+            .iter()
+            .filter(|(stream, _)| self.is_mirror(**stream))
+        {
+            // A record is on its way unless it, or a later one, has failed.
+            let failed_end = records
+                .accepted
+                .iter()
+                .rposition(|record| record.failed.is_some())
+                .map_or(0, |last| last + 1);
+            let mut accounted = records.copied.clone();
+            for (&number, origin) in records.origins.range(failed_end as u64..) {
+                if records
+                    .accepted
+                    .get(number as usize)
+                    .is_none_or(|record| !record.is_discarded)
+                {
+                    accounted.add(origin.clone());
+                }
+            }
+            let source = cluster[self.sources[stream]].final_log();
+            skipped += source.at(0..records.passed).without(&accounted).len();
+            duplicated += records.duplicated;
+        }
+        values.insert(MirrorRecordsDuplicated, count(duplicated));
+        values.insert(MirrorRecordsSkipped, count(skipped));
+    }
+
+    fn add_latencies(&self, values: &mut Values, spec: &ClusterSpec, end: SimTime) {
+        let mut latencies = self.latencies.clone();
+        for (&stream, records) in &self.streams {
+            let pending = records
+                .accepted
+                .iter()
+                .filter(|record| record.acknowledged.or(record.failed).is_none());
+            let offers = pending
+                .map(|record| record.offered)
+                .chain(records.blocked.iter().copied());
+            let waits = offers.map(|offered| end - offered);
+            latencies.extend(waits.filter(|&wait| self.is_long(spec, stream, wait)));
+        }
+        latencies.sort_unstable();
+
+        let total_ns: u128 = latencies
+            .iter()
+            .map(|latency| u128::from(latency.as_nanos()))
+            .sum();
+        let mean = total_ns as f64 / latencies.len() as f64 / 1e6;
+        let quantile = |share: f64, error: f64| {
+            let rank = (share * latencies.len() as f64).ceil() as usize;
+            let value = millis(*latencies.get(rank.checked_sub(1)?)?);
+            Some(Expected::Between(
+                value * (1.0 - error),
+                value * (1.0 + error),
+            ))
+        };
+        for (id, value) in [
+            (
+                ProduceLatencyMeanMs,
+                (!latencies.is_empty()).then_some(Expected::Between(mean, mean)),
+            ),
+            (ProduceLatencyP50Ms, quantile(0.5, 0.001)),
+            (ProduceLatencyP99Ms, quantile(0.99, 0.001)),
+            (ProduceLatencyP999Ms, quantile(0.999, 0.001)),
+            (ProduceLatencyMaxMs, quantile(1.0, 0.0)),
+        ] {
+            values.insert(id, value.unwrap_or(Expected::NoValue));
         }
     }
 }

@@ -98,8 +98,6 @@ struct Connection {
     changed: Vec<usize>,
     /// Partitions that the next fetch removes from the session.
     forgotten: Vec<PartitionIndex>,
-    /// When the latest response arrived.
-    responded_at: SimTime,
 }
 
 /// The consumer's progress in one partition.
@@ -119,53 +117,16 @@ struct Position {
     session: Option<BrokerIndex>,
     /// After a fetch error, the partition is not fetched again before this time (`retry.backoff.ms`).
     retry_at: SimTime,
-    /// When the consumer last received records of this partition, or an empty response at the log end.
-    /// [`Self::up_to_date`] also counts later responses that omitted the partition.
-    confirmed_at: SimTime,
-    /// Whether the last fetch was empty and at the log end. If so, each response that omits the partition confirms that
-    /// the consumer is still up to date.
-    is_at_end: bool,
-    /// See [`ReadProgress::caught_up_at`].
-    caught_up_at: Option<SimTime>,
+    /// See [`ReadProgress::high_watermark`].
+    high_watermark: Offset,
     /// See [`ReadProgress::processed_at`].
-    processed_at: Option<SimTime>,
-    /// The number of this partition's records that were unprocessed just after the latest response with records.
-    received: Offset,
+    processed_at: SimTime,
 }
 
 impl Position {
-    /// Returns how many records of this partition the consumer has received, but not processed yet. Processing a record
-    /// takes `record_time`.
-    fn unprocessed(&self, record_time: SimDuration, now: SimTime) -> Offset {
-        let Some(processed_at) = self.processed_at else {
-            return 0;
-        };
-        // The time until `processed_at` can include records of other partitions, so cap the result at `received`.
-        let left = (processed_at - now)
-            .as_nanos()
-            .div_ceil(record_time.as_nanos());
-        self.received.min(left as Offset)
-    }
-
     fn is_led_by(&self, broker: BrokerIndex) -> bool {
         self.leader
             .is_some_and(|leader| leader.broker == u32::from(broker.0))
-    }
-
-    /// Clears `is_at_end`, and first saves in `confirmed_at` when the position was last up to date.
-    #[inline]
-    fn leave_end(&mut self, connections: &[Connection]) {
-        self.confirmed_at = self.up_to_date(connections);
-        self.is_at_end = false;
-    }
-
-    /// Returns when the consumer last received records of this partition, or learned that it was at the log end. At the
-    /// log end, a response that omits the partition counts too.
-    fn up_to_date(&self, connections: &[Connection]) -> SimTime {
-        match self.session {
-            Some(broker) if self.is_at_end => connections[broker.index()].responded_at,
-            _ => self.confirmed_at,
-        }
     }
 }
 
@@ -185,19 +146,14 @@ pub struct InitialLog {
 pub struct ReadProgress {
     /// The partition that the consumer reads.
     pub partition: PartitionIndex,
-    /// The next offset to read; 0 while it is unknown.
-    pub offset: Offset,
-    /// When the consumer last received records of this partition, or learned that it was at the log end.
-    pub up_to_date: SimTime,
-    /// When the consumer first finishes processing a response that reached the high watermark. This time can be in the
-    /// future.
-    ///
-    /// A response does not count if processing it takes longer than `fetch.max.wait.ms`, because the high watermark
-    /// may have moved on by then.
-    pub caught_up_at: Option<SimTime>,
-    /// When the consumer will have processed all records before `offset`. `None` if processing takes no time, or no
-    /// records have arrived.
-    pub processed_at: Option<SimTime>,
+    /// The next offset to read; `None` until `auto.offset.reset` has chosen it.
+    pub offset: Option<Offset>,
+    /// The broker from which the consumer fetches the partition, if any.
+    pub source: Option<BrokerIndex>,
+    /// The high watermark in the latest response.
+    pub high_watermark: Offset,
+    /// When the consumer will have processed all records before `offset`. It stays 0 if processing takes no time.
+    pub processed_at: SimTime,
 }
 
 /// Kafka's Java consumer with a fixed assignment. It has no group, and commits no offsets.
@@ -265,11 +221,8 @@ impl Consumer {
                 leader: cx.arena.metadata.leader(metadata_version, partition.0),
                 session: None,
                 retry_at: SimTime::ZERO,
-                confirmed_at: SimTime::ZERO,
-                is_at_end: false,
-                caught_up_at: (offset == high_watermark).then_some(SimTime::ZERO),
-                processed_at: None,
-                received: 0,
+                high_watermark,
+                processed_at: SimTime::ZERO,
             }
         };
 
@@ -332,8 +285,6 @@ impl Consumer {
         for position in &mut self.positions {
             position.offset = UNKNOWN_OFFSET;
             position.stint = StintId::EMPTY;
-            position.confirmed_at = start;
-            position.caught_up_at = None;
         }
         self
     }
@@ -358,9 +309,9 @@ impl Consumer {
     fn progress(&self, position: &Position) -> ReadProgress {
         ReadProgress {
             partition: position.partition,
-            offset: position.offset.max(0),
-            up_to_date: position.up_to_date(&self.connections),
-            caught_up_at: position.caught_up_at,
+            offset: Some(position.offset).filter(|&offset| offset != UNKNOWN_OFFSET),
+            source: position.session,
+            high_watermark: position.high_watermark,
             processed_at: position.processed_at,
         }
     }
@@ -370,18 +321,16 @@ impl Consumer {
         self.start <= now && self.positions[self.index_of(partition)].offset == UNKNOWN_OFFSET
     }
 
-    /// Returns how many records of a partition the consumer still has to process; 0 before the consumer starts.
+    /// Returns the offsets of a partition that the consumer still has to fetch.
     ///
     /// `committed` is the range of offsets that the leader has committed, not a group's committed offset. If the
-    /// consumer has no position yet, the lag counts from the offset that `auto.offset.reset` would choose.
-    pub fn lag(&self, partition: PartitionIndex, committed: Range<Offset>, now: SimTime) -> Offset {
-        let position = &self.positions[self.index_of(partition)];
-        let next = match position.offset {
-            _ if now < self.start => committed.end,
+    /// consumer has no position yet, the result begins at the offset that `auto.offset.reset` would choose.
+    pub fn unread(&self, partition: PartitionIndex, committed: Range<Offset>) -> Range<Offset> {
+        let next = match self.positions[self.index_of(partition)].offset {
             UNKNOWN_OFFSET => reset_offset(&self.client, committed.clone()),
             offset => offset.max(committed.start),
         };
-        (committed.end - next).max(0) + position.unprocessed(self.record_time(), now)
+        next..committed.end.max(next)
     }
 
     /// Whether the consumer has received records that it has not processed yet at its [`Pace`].
@@ -613,7 +562,6 @@ impl Consumer {
     /// Removes a partition from its fetch session, if any. The next fetch tells the broker (`ForgottenTopicsData`).
     fn leave_session(&mut self, index: usize) {
         let position = &mut self.positions[index];
-        position.leave_end(&self.connections);
         if let Some(broker) = position.session.take() {
             self.connections[broker].session_size -= 1;
             self.connections[broker].forgotten.push(position.partition);
@@ -742,9 +690,7 @@ impl Consumer {
         }
 
         cx.arena.results.put(results);
-        let connection = &mut self.connections[broker];
-        connection.state = ConnectionState::Idle;
-        connection.responded_at = cx.now;
+        self.connections[broker].state = ConnectionState::Idle;
         if errors > 0 {
             self.refresh_metadata(cx);
         }
@@ -768,17 +714,11 @@ impl Consumer {
     fn read(&mut self, index: usize, result: &FetchResult, cx: &mut Context<'_>) -> bool {
         let record_time = self.record_time();
         let position = &mut self.positions[index];
-        position.leave_end(&self.connections);
+        position.high_watermark = result.high_watermark;
 
         let from = position.offset;
         let to = match result.outcome {
             FetchOutcome::Records(records) => {
-                if records > 0 && self.pace != Pace::Polled {
-                    cx.emit(NodeEvent::ConsumerGap(
-                        position.partition,
-                        position.confirmed_at,
-                    ));
-                }
                 let history = &cx.arena.records.history;
                 for span in history.spans(result.stint, from..from + records) {
                     cx.emit(NodeEvent::Read {
@@ -786,11 +726,6 @@ impl Consumer {
                         partition: result.partition,
                         span,
                     });
-                }
-
-                position.is_at_end = records == 0 && result.log_end_offset == from;
-                if records > 0 || position.is_at_end {
-                    position.confirmed_at = cx.now;
                 }
                 from + records
             }
@@ -807,15 +742,8 @@ impl Consumer {
 
         // The application processes the records of all responses one after another.
         if result.records() > 0 && !record_time.is_zero() {
-            position.received = position.unprocessed(record_time, cx.now) + result.records();
             self.busy_until = self.busy_until.max(cx.now) + record_time * result.records() as u64;
-            position.processed_at = Some(self.busy_until);
-        }
-
-        if position.caught_up_at.is_none() && to >= result.high_watermark {
-            let processed_at = position.processed_at.map_or(cx.now, |at| at.max(cx.now));
-            let is_prompt = processed_at - cx.now <= self.client.consumer.fetch_max_wait;
-            position.caught_up_at = is_prompt.then_some(processed_at);
+            position.processed_at = self.busy_until;
         }
 
         let has_jumped = to != from + result.records();

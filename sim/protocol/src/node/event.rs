@@ -229,8 +229,6 @@ pub enum NodeEvent<'a> {
         /// Records of one stint. A response with several stints has an event for each.
         span: Span,
     },
-    /// A consumer got records. It last got some, or was at the log end, at this time.
-    ConsumerGap(PartitionIndex, SimTime),
     /// A consumer has chosen a position without reading: at its start, or after a reset or truncation.
     ConsumerMoved {
         /// The partition of the position.

@@ -147,8 +147,9 @@ impl BacklogReadings {
                     continue;
                 }
                 let leader = view.replica(partition, record.latest);
-                let copied = view.replica_on(host).log().log_end_offset;
-                let missing = copied.max(leader.local_start_offset())..leader.log().log_end_offset;
+                let end = leader.log().log_end_offset;
+                let copied = end - view.follower_lag(leader.into(), view.replica_on(host));
+                let missing = copied.max(leader.local_start_offset())..end;
                 replicas += 1;
                 if !missing.is_empty() {
                     // Without a size limit all records fit, so this gives their total size.

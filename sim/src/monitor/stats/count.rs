@@ -1,8 +1,6 @@
 //! Counts single events. Clients and links also call these methods, so none of them returns a value.
 
-use std::ops::Range;
-
-use super::{ReplicatedBytes, Stats, consumer};
+use super::{ReplicatedBytes, Stats};
 use crate::engine::SimTime;
 use crate::event::BrokerChangeKind;
 use crate::hardware::network::{Envelope, Network, Peer};
@@ -38,9 +36,14 @@ impl Stats {
         self.stalls.begin(leader.partition(), leader.slot(), now);
     }
 
-    /// Ends the stall of a leader's high watermark. A new one begins if uncommitted records remain.
+    /// Ends the stall of a leader's high watermark that was at `from`. A new one begins if uncommitted records remain.
     #[inline(always)]
-    pub(crate) fn on_high_watermark(&mut self, leader: &Replica, now: SimTime) {
+    pub(crate) fn on_high_watermark(&mut self, leader: &Replica, from: Offset, now: SimTime) {
+        // A new leader epoch reports the high watermark even if it has not moved.
+        if leader.log().high_watermark == from {
+            return;
+        }
+
         let is_behind = leader.log().high_watermark < leader.log().log_end_offset;
         self.stalls.restart(
             leader.partition(),
@@ -181,12 +184,6 @@ impl Stats {
         stats: &TimestampStats,
     ) {
         self.totals.add_timestamps(topic, producer, stats);
-    }
-
-    /// Counts a period in which a consumer was behind and got no records.
-    #[inline(always)]
-    pub(crate) fn on_consumer_gap(&mut self, partition: PartitionIndex, time: Range<SimTime>) {
-        consumer::count_gap(partition, time, &mut self.totals);
     }
 
     #[inline(always)]

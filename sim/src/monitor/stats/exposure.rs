@@ -369,10 +369,11 @@ impl Exposures {
         for partition in view.partitions() {
             for position in 0..self.read_routes[partition].len() {
                 let route = &self.read_routes[partition][position];
-                let backlog = tracker
-                    .readers
-                    .backlog(route.reader, partition, view, readers, now);
-                let load = Load::waiting_if(route.start <= now && backlog > 0);
+                let has_backlog =
+                    tracker
+                        .readers
+                        .has_backlog(route.reader, partition, view, readers, now);
+                let load = Load::waiting_if(route.start <= now && has_backlog);
                 self.visit_read(tracker, view, partition, position, load);
             }
 

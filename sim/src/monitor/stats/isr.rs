@@ -2,7 +2,7 @@
 
 use super::REJOIN_TIME;
 use crate::engine::SimTime;
-use crate::event::{IsrAuthor, IsrChangeKind};
+use crate::event::IsrAuthor;
 use crate::monitor::tracker::IsrUpdate;
 use crate::summary::RunSummary;
 use isrlab_protocol::node::REPLICAS_MAX;
@@ -30,21 +30,20 @@ impl Departures {
     pub(super) fn count(&mut self, update: IsrUpdate, totals: &mut RunSummary, now: SimTime) {
         totals.last_isr_change = Some(now);
 
-        let (kind, slots) = update.difference();
-        if kind == IsrChangeKind::Expand {
-            totals.isr_expands += slots.len() as u64;
-            totals.flaps += slots.intersection(self.removed).len() as u64;
-            self.removed = self.removed.without(slots);
-            return;
+        let joined = update.new_isr.without(update.old_isr);
+        let left = update.old_isr.without(update.new_isr);
+        totals.flaps += joined.intersection(self.removed).len() as u64;
+        self.removed = self.removed.union(left).without(joined);
+
+        // Kafka's meters count only the changes that leaders request. So an elected leader does not expand its ISR.
+        if update.by == IsrAuthor::Leader {
+            totals.isr_expands += joined.len() as u64;
+            totals.isr_shrinks_by_leader += u64::from(!left.is_empty());
         }
 
-        totals.isr_shrinks += slots.len() as u64;
-        if update.by == IsrAuthor::Leader {
-            totals.isr_shrinks_by_leader += 1;
-        }
-        totals.first_shrink.get_or_insert(now);
-        self.removed = self.removed.union(slots).without(update.new_isr);
-        for slot in slots.iter() {
+        totals.isr_shrinks += left.len() as u64;
+        for slot in left.iter() {
+            totals.first_shrink.get_or_insert(now);
             self.removed_at[slot] = now;
         }
     }

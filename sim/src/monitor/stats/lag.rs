@@ -11,8 +11,9 @@ use super::exposure::Exposures;
 use super::extremes::Extremes;
 use super::lag_sums::LagSums;
 use crate::engine::SimTime;
+use crate::event::Span;
 use crate::event::reader::ReaderPartition;
-use crate::monitor::tracker::{Reader, Readers, Tracker};
+use crate::monitor::tracker::{Reader, Readers, Tracker, share_backlog};
 use crate::spec::ClusterSpec;
 use crate::summary::{LagSummary, RunSummary};
 use crate::view::View;
@@ -92,7 +93,7 @@ impl Lags {
         match *event {
             NodeEvent::Appended { replica, .. } => self.stale_followers.push(replica.partition()),
             NodeEvent::HighWatermark { replica, .. } => self.touch_readers(replica.partition()),
-            NodeEvent::ConsumerMoved { partition, .. } | NodeEvent::Expired(partition, _) => {
+            NodeEvent::ConsumerMoved { partition, .. } | NodeEvent::LogStartMoved(partition) => {
                 self.touch_readers(partition)
             }
             NodeEvent::BecameLeader(replica)
@@ -100,6 +101,21 @@ impl Lags {
             | NodeEvent::Deleted { replica, .. } => self.touch(replica.partition()),
             NodeEvent::PartitionChanged { partition, .. } => self.touch(partition),
             _ => {}
+        }
+    }
+
+    /// Handles records that a consumer has received. The delays of a mirror's consumers count as backlogs instead.
+    #[inline]
+    pub(crate) fn on_read(
+        &mut self,
+        consumer: u32,
+        partition: PartitionIndex,
+        span: Span,
+        now: SimTime,
+    ) {
+        if let Some(record) = self.consumers.records.get_mut(consumer as usize) {
+            record.on_read(partition, span.start..span.end, now);
+            self.touch_readers(partition);
         }
     }
 
@@ -172,24 +188,24 @@ impl Lags {
 
         while let Some(partition) = self.stale_readers.pop() {
             for (position, &reader) in tracker.readers.by_partition[partition].iter().enumerate() {
-                let lag = tracker
-                    .readers
-                    .backlog(reader, partition, view, readers, now);
+                let lag = match reader {
+                    Reader::Consumer(index) => {
+                        let consumer = &readers.consumers[index];
+                        self.consumers.records[index].on_change(consumer, view, partition, now)
+                    }
+                    Reader::Mirror(id) => {
+                        let lag = tracker.readers.mirrors[id.reader][id.index].backlog(view);
+                        self.mirrors[id.reader].set_backlog(id.index, lag, now);
+                        lag
+                    }
+                    Reader::Share(id) => {
+                        let lag = share_backlog(view, partition, (readers.share)(id));
+                        self.share_groups[id.reader].set_backlog(id.index, lag, now);
+                        lag
+                    }
+                };
                 if lag > 0 {
                     exposure.on_unread(tracker, view, partition, position, now);
-                }
-
-                match reader {
-                    Reader::Consumer(index) => {
-                        let progress = readers.consumers[index].position(partition);
-                        let high_watermark = view.committed(partition).end;
-                        self.consumers.records[index].on_change(progress, high_watermark, now);
-                        totals.consumers.lag_max = totals.consumers.lag_max.max(lag)
-                    }
-                    Reader::Mirror(id) => self.mirrors[id.reader].set_backlog(id.index, lag, now),
-                    Reader::Share(id) => {
-                        self.share_groups[id.reader].set_backlog(id.index, lag, now)
-                    }
                 }
             }
         }

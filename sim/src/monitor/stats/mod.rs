@@ -31,7 +31,7 @@ use crate::summary::RunSummary;
 use crate::view::View;
 use isrlab_protocol::ReplicaSlot;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
-use isrlab_protocol::node::{Broker, Config, Consumer};
+use isrlab_protocol::node::{Broker, Config};
 use isrlab_protocol::records::Records;
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
@@ -43,7 +43,6 @@ pub(crate) struct ClusterState<'a> {
     pub spec: &'a ClusterSpec,
     pub view: View<'a>,
     pub records: &'a Records,
-    pub consumers: &'a [Consumer],
     /// The target of each reassignment that an operator has not requested yet.
     pub pending_moves: BTreeMap<PartitionIndex, &'a [BrokerIndex]>,
 }
@@ -160,18 +159,7 @@ impl Stats {
     ) {
         self.backlog
             .read(tracker, cluster, has_read_to_end, &mut self.totals, now);
-        self.sample_consumers(cluster.spec, &cluster.view, cluster.consumers, now);
-    }
-
-    /// Adds a sample to the backlog of each consumer.
-    pub(crate) fn sample_consumers(
-        &mut self,
-        spec: &ClusterSpec,
-        view: &View<'_>,
-        consumers: &[Consumer],
-        now: SimTime,
-    ) {
-        self.lags.consumers.sample(spec, view, consumers, now);
+        self.lags.consumers.sample(now);
     }
 
     /// Names the first reader that is [falling behind](crate::summary::Backlog::is_falling_behind).
@@ -217,12 +205,8 @@ impl Stats {
         let mut backlog = self.backlog.clone();
         backlog.read(tracker, cluster, has_read_to_end, summary, now);
         let mut consumers = self.lags.consumers.clone();
-        consumers.sample(spec, view, cluster.consumers, now);
-
-        // The delays of a mirror's consumers are reported as backlogs.
-        let applications = &cluster.consumers[..spec.application_consumers().len()];
-        consumers.summarise_catch_up(applications, &mut summary.consumers, now);
-        consumer::add_open_gaps(view, applications, summary, now);
+        consumers.sample(now);
+        consumers.summarise(&mut summary.consumers, now);
     }
 }
 

@@ -100,6 +100,7 @@ impl Tracker {
             if was_serving || !broker.is_serving() {
                 continue;
             }
+            self.returned_at[changed] = Some(out.now);
             if !broker.is_stopping() {
                 notify(Notice::Restarted(changed));
             }

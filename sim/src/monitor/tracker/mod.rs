@@ -69,6 +69,8 @@ pub(crate) struct Tracker {
     pub(super) readers: ReaderTable,
     /// Whether each broker accepts connections. A replica can become leader before then.
     is_serving: Vec<bool>,
+    /// When each broker last began to accept connections again; `None` if it never did.
+    returned_at: Vec<Option<SimTime>>,
     /// Whether the controller has fenced each broker.
     pub(super) is_fenced: Vec<bool>,
     /// The number of times that a log has lost its last records.
@@ -104,6 +106,7 @@ impl Tracker {
                 .collect(),
             readers: ReaderTable::new(spec, config.partitions.len()),
             is_serving: vec![true; brokers.len()],
+            returned_at: vec![None; brokers.len()],
             is_fenced: vec![false; brokers.len()],
             backlog_timer: BacklogTimer::new(spec.duration),
             lag_sampling: LagSampling::new(&spec.lag),
@@ -128,6 +131,11 @@ impl Tracker {
     /// Returns the number of times that a log has lost its last records.
     pub(crate) fn truncations(&self) -> u64 {
         self.truncations
+    }
+
+    /// Returns when a broker last began to accept connections after a restart.
+    pub(crate) fn returned_at(&self, broker: BrokerIndex) -> Option<SimTime> {
+        self.returned_at[broker]
     }
 
     /// Whether the controller has fenced this broker.

@@ -287,7 +287,7 @@ impl Tracker {
             });
         }
 
-        if change.is_reassigning {
+        if change.is_reassigning && change.author == IsrAuthor::Leader {
             // The leader has added the last new replica, and the controller then removes the old ones.
             let both = change.old_isr.union(change.isr);
             let expansion = self.change_isr(partition, both, IsrAuthor::Leader);

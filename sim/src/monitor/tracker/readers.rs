@@ -86,21 +86,24 @@ impl ReaderTable {
         table
     }
 
-    /// Returns the number of committed records of a partition that a reader still has to process.
-    pub(crate) fn backlog(
+    /// Whether a reader has started, and still has to process committed records of a partition.
+    pub(crate) fn has_backlog(
         &self,
         reader: Reader,
         partition: PartitionIndex,
         view: &View<'_>,
         readers: &Readers<'_, '_>,
         now: SimTime,
-    ) -> i64 {
+    ) -> bool {
         match reader {
             Reader::Consumer(index) => {
-                readers.consumers[index].lag(partition, view.committed(partition), now)
+                let consumer = &readers.consumers[index];
+                let unread = consumer.unread(partition, view.committed(partition));
+                let is_processing = now < consumer.position(partition).processed_at;
+                consumer.start() <= now && (!unread.is_empty() || is_processing)
             }
-            Reader::Mirror(id) => self.mirrors[id.reader][id.index].backlog(view),
-            Reader::Share(id) => share_backlog(view, partition, (readers.share)(id)),
+            Reader::Mirror(id) => self.mirrors[id.reader][id.index].backlog(view) > 0,
+            Reader::Share(id) => share_backlog(view, partition, (readers.share)(id)) > 0,
         }
     }
 }
@@ -151,7 +154,8 @@ impl Tracker {
         let behind = view.partitions().zip(&self.readers.by_partition).find_map(
             |(partition, its_readers)| {
                 its_readers.iter().find(|&&reader| {
-                    self.readers.backlog(reader, partition, view, readers, now) > 0
+                    self.readers
+                        .has_backlog(reader, partition, view, readers, now)
                         || (lacks_position(reader, partition)
                             && !view.committed(partition).is_empty())
                 })

@@ -393,19 +393,6 @@ impl MetricId {
         Self::TimestampRecordsRejected,
     ];
 
-    /// The metrics that count changes of the cluster. A change while the run settles breaks an upper limit on them.
-    pub const CHANGES: &[MetricId] = &[
-        Self::IsrShrinks,
-        Self::IsrShrinksByLeader,
-        Self::IsrExpands,
-        Self::IsrChangesRefused,
-        Self::IsrFlaps,
-        Self::OutOfSyncPeriods,
-        Self::LeaderChanges,
-        Self::BrokersFenced,
-        Self::BrokerTimeouts,
-    ];
-
     /// The metrics that can be below 0.
     pub const SIGNED: &[MetricId] = &[
         Self::TimestampAheadMsMax,
@@ -434,17 +421,11 @@ impl Metric {
         (self.read)(summary.at(self.read_at))
     }
 
-    /// Reads a metric of the end of the load again, after the run has settled. `None` for other
-    /// metrics, and for those that the end of the load distorts: rates, and the lags that readers report.
+    /// Reads a metric of the end of the load again, after the run has settled. `None` for other metrics, and for
+    /// rates, which are per second of the load.
     pub fn reading_after_load(&self, summary: &RunSummary) -> Option<MetricReading> {
         let has_settled = summary.end_of_load.is_some();
-        let is_distorted = self.unit == MetricUnit::PerSecond
-            || matches!(
-                self.needs,
-                Component::Mirrors | Component::ShareGroups | Component::Formulas
-            );
-
-        if has_settled && self.read_at == ReadAt::EndOfLoad && !is_distorted {
+        if has_settled && self.read_at == ReadAt::EndOfLoad && self.unit != MetricUnit::PerSecond {
             (self.read)(summary)
         } else {
             None
@@ -476,10 +457,10 @@ impl Metric {
         )
     }
 
-    /// Returns the sentence of its [`Premise`] if the run did not meet it.
+    /// Returns the sentence of its [`Premise`] if the run did not meet it, under load or after it had settled.
     pub fn unmet_premise(&self, summary: &RunSummary) -> Option<&'static str> {
         let Premise { sentence, holds } = self.premise;
-        if holds(summary.at(self.read_at)) {
+        if holds(summary.at(self.read_at)) && holds(summary) {
             None
         } else {
             Some(sentence)

@@ -146,13 +146,10 @@ pub(super) fn consumer_behind(summary: &RunSummary) -> Option<MetricReading> {
 
 /// Reads the longest gap of a consumer. It could have been as long as a period that the load missed.
 pub(super) fn consumer_gap(summary: &RunSummary) -> Option<MetricReading> {
-    let consumers = &summary.consumers;
-    let reading = observed(
-        SimDuration::from_nanos(consumers.gap_max_ns),
-        SimDuration::from_nanos(consumers.missed_max_ns),
-        SimDuration::ZERO,
-    );
-    open_if(reading, consumers.has_open_gap)
+    let gaps = &summary.history.consumer_gaps;
+    let missed = SimDuration::from_nanos(summary.consumers.missed_max_ns);
+    let reading = observed(gaps.longest, missed, SimDuration::ZERO);
+    open_if(reading, gaps.is_open)
 }
 
 /// Reads the largest lag of a consumer. It counts as rising if a consumer was falling behind under load.

@@ -65,7 +65,7 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: EndOfLoad,
         needs: Controller, on_real_brokers: Harm, premise: FOLLOWED,
         read: |run| count(run.isr_expands),
-        doc: "Replicas that joined an ISR (`IsrExpandsPerSec`).",
+        doc: "Replicas that a leader added to its ISR (`IsrExpandsPerSec`). An elected leader does not count.",
     }
     IsrChangesRefused {
         name: "isr_changes_refused", label: "ISR changes refused", prominence: Detail,
@@ -79,7 +79,7 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: EndOfLoad,
         needs: Controller, on_real_brokers: Harm, premise: ISR_CHECKED,
         read: |run| count(run.flaps),
-        doc: "Removed replicas that rejoined the ISR.",
+        doc: "Removed replicas that rejoined the ISR, also by being elected.",
     }
     IsrStayedOut {
         name: "isr_stayed_out", label: "stayed out", prominence: Main,
@@ -158,7 +158,7 @@ metrics! {
         unit: Milliseconds, over_seeds: Mean, read_at: EndOfLoad,
         needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
         read: recovery_after_faults,
-        doc: "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage. Time in which a fault is active or a broker starts does not count.",
+        doc: "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage, and kept that until the next fault. Time in which a fault is active or a broker starts does not count.",
     }
     OperationMs {
         name: "operation_ms", label: "longest operation", prominence: Detail,
@@ -232,6 +232,13 @@ metrics! {
         read: |run| count(run.broker_timeouts),
         doc: "Times a broker gave up its registration or controlled shutdown, and exited.",
     }
+    BrokersNotBack {
+        name: "brokers_not_back", label: "brokers not back", prominence: Main,
+        unit: Count, over_seeds: Mean, read_at: Settled,
+        needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
+        read: |run| count(run.brokers_not_back.len() as u64),
+        doc: "Brokers that were started again, but serve no requests when the run ends. One that has come back before, and is only in its next start, does not count.",
+    }
 
     // Logs and high watermarks
     RecordsTruncated {
@@ -260,7 +267,7 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Brokers, on_real_brokers: Unobserved, premise: APPENDED,
         read: |run| count(run.hw_stalls),
-        doc: "Times that a high watermark stood still below the log end for more than a second.",
+        doc: "Times that a leader's high watermark stood still below the log end for more than a second.",
     }
     HwStalledMsMax {
         name: "hw_stalled_ms_max", label: "longest commit stall", prominence: Detail,
@@ -404,7 +411,7 @@ metrics! {
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
         needs: Brokers, on_real_brokers: Harm, premise: APPLICATION_WAITED,
         read: longest_wait,
-        doc: "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together.",
+        doc: "Longest wait of a record: from `send` until it was both acknowledged and committed. Consecutive failed or lost records wait together. While thousands wait, it can be 1 % too long.",
     }
     ProduceStalledMs {
         name: "produce_stalled_ms", label: "time with an outage", prominence: Detail,
@@ -419,6 +426,13 @@ metrics! {
         needs: Brokers, on_real_brokers: Harm, premise: APPENDED,
         read: |run| count(run.history.records.duplicated),
         doc: "Records that a leader appended twice, because a producer sent them again.",
+    }
+    RecordsReordered {
+        name: "records_reordered", label: "out of order", prominence: Main,
+        unit: Count, over_seeds: Mean, read_at: Settled,
+        needs: Brokers, on_real_brokers: Unobserved, premise: APPENDED,
+        read: |run| count(run.history.records.reordered),
+        doc: "Records that a leader appended after a later record of the same producer, as after a retry. Duplicates do not count.",
     }
     RecordsAppended {
         name: "records_appended", label: "records appended", prominence: Main,
@@ -557,7 +571,7 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: |run| count(run.consumers.rewinds),
-        doc: "Times a consumer had to continue at an earlier offset.",
+        doc: "Times a consumer or a mirror had to continue at an earlier offset.",
     }
     ConsumerLagMax {
         name: "consumer_lag_max", label: "peak consumer lag", prominence: Detail,
@@ -571,21 +585,21 @@ metrics! {
         unit: Milliseconds, over_seeds: Mean, read_at: EndOfLoad,
         needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: |run| run.consumers.caught_up_ns.map_or(unfinished(run.consumers.caught_up_min_ns), nanos),
-        doc: "Longest time from the start of a consumer until it had processed each partition up to its high watermark once.",
+        doc: "Longest time from the start of a consumer until it had processed each partition up to its high watermark once. The high watermark in the leader's response counts for `fetch.max.wait.ms`.",
     }
     ConsumerBehindMsMax {
         name: "consumer_behind_ms_max", label: "longest time behind", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
         needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: consumer_behind,
-        doc: "Longest time for which a consumer was behind without a break.",
+        doc: "Longest time for which a consumer was behind without a break: it had not processed a record 2 s and two polls after its commit.",
     }
     ConsumerGapMsMax {
         name: "consumer_gap_ms_max", label: "longest consumer pause", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
         needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
         read: consumer_gap,
-        doc: "Longest time in which a consumer received no records of a partition although there were new ones. It can include `fetch.max.wait.ms`.",
+        doc: "Longest time in which a consumer received no records of a partition although there were new ones, in the leader's log or on their way to it. It can include `fetch.max.wait.ms`.",
     }
 
     // Timestamps and retention
@@ -680,7 +694,7 @@ metrics! {
         unit: Bytes, over_seeds: Mean, read_at: EndOfLoad,
         needs: Brokers, on_real_brokers: Unobserved, premise: HAD_RECORDS,
         read: |run| count(run.catch_up.bytes),
-        doc: "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy.",
+        doc: "Backlog at the end: the bytes that replicas of running brokers outside their ISRs still had to copy. That includes the moves that an operator has yet to request.",
     }
     CatchUpBytesMax {
         name: "catch_up_bytes_max", label: "most left to copy", prominence: Detail,
