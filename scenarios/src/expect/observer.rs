@@ -18,6 +18,8 @@ use super::{EventCheck, Expectation, ExpectationTest, SampleCheck};
 pub struct ExpectationObserver {
     /// The end of the scenario's `duration`. The run has no later samples.
     pub(super) end_of_load: SimTime,
+    /// A follower stops after its listed fetches, so later changes would only show the end of that script.
+    has_scripted_fetches: bool,
     /// The checks of `events` with the changes seen so far, by the index of the expectation.
     pub(super) events: BTreeMap<usize, EventCheck>,
     /// The results of [`SampleCheck::evaluate`], by the index of the expectation.
@@ -32,9 +34,11 @@ impl ExpectationObserver {
         expectations: &[Expectation],
         profile: &Profile,
         end_of_load: SimTime,
+        has_scripted_fetches: bool,
     ) -> Self {
         let mut observer = ExpectationObserver {
             end_of_load,
+            has_scripted_fetches,
             ..Self::default()
         };
 
@@ -59,7 +63,7 @@ impl ExpectationObserver {
 impl Observer for ExpectationObserver {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(change) => {
+            Event::Change(change) if at <= self.end_of_load || !self.has_scripted_fetches => {
                 for check in self.events.values_mut() {
                     check.observe(at, change);
                 }

@@ -156,6 +156,11 @@ impl ExpectationObserver {
             scenario.expectations(),
             profile,
             SimTime::ZERO + scenario.duration(),
+            scenario
+                .file()
+                .brokers
+                .iter()
+                .any(|broker| broker.fetches.is_some()),
         )
     }
 }

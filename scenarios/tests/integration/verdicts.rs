@@ -318,10 +318,10 @@ fn expectations_apply_only_under_their_profiles() {
 }
 
 #[test]
-fn events_count_until_the_end_of_the_load() {
+fn events_count_until_the_run_has_settled() {
     for (duration, seconds, expect, status) in [
         ("30s", &[20][..], events("['20s']", ""), Held),
-        ("30s", &[20, 31], events("['20s']", ""), Held),
+        ("30s", &[20, 31], events("['20s']", ""), Violated),
         ("30s", &[20], events("['20s', '40s']", ""), Violated),
         ("30s", &[20], events("['21s', '40s']", ""), Violated),
         ("30s", &[20], events("['20s', '30s', '40s']", ""), Violated),

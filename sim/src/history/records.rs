@@ -666,14 +666,17 @@ impl HistoryChecker {
         let records = span.records();
 
         // With acks=0 the batch already has its outcome, so its stream does not track the copies.
-        let mut anomalies = AppendAnomalies::default();
-        if acks != Acks::None {
-            let log = history.replicas.log(broker);
-            anomalies = producer.stream(partition).append(batch, span, log);
-        }
+        let (stream, log) = (producer.stream(partition), history.replicas.log(broker));
+        let anomalies = match acks {
+            Acks::None => AppendAnomalies {
+                is_overtaken: stream.is_overtaken(batch, span, log),
+                ..AppendAnomalies::default()
+            },
+            _ => stream.append(batch, span, log),
+        };
 
         // A mirror can also duplicate records in a new batch, if it reads them from its source again.
-        let mut duplicated = if anomalies.is_duplicate { records } else { 0 };
+        let mut duplicated = anomalies.duplicates;
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
             if !anomalies.is_retry {
                 duplicated = mirror.append(batch);
@@ -690,7 +693,7 @@ impl HistoryChecker {
         let of_producer = &mut self.findings.producers[batch.stream.producer as usize];
         of_producer.appended += records;
         of_producer.records.duplicated += duplicated;
-        if anomalies.is_out_of_order {
+        if anomalies.is_overtaken {
             of_producer.records.reordered += records - duplicated;
             self.findings.records.reordered += records - duplicated;
         }
@@ -732,8 +735,11 @@ impl HistoryChecker {
         records: u64,
     ) {
         for (property, is_violated) in [
-            (Property::NoDuplicates, anomalies.is_duplicate),
-            (Property::NoReordering, anomalies.is_out_of_order),
+            (Property::NoDuplicates, anomalies.duplicates > 0),
+            (
+                Property::NoReordering,
+                anomalies.is_overtaken && anomalies.duplicates == 0,
+            ),
         ] {
             if !is_violated {
                 self.record(property, Evaluation::Held, partition);

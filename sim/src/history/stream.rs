@@ -7,7 +7,7 @@
 //! producer reports its outcome. It is *regular* if it is acknowledged with one copy, or fails with none, and no
 //! further copy can follow. Regular batches are forgotten. *Irregular* ones are kept for the check of the final logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use smallvec::SmallVec;
 
@@ -57,10 +57,10 @@ pub(super) struct AppendAnomalies {
     pub is_retry: bool,
     /// The producer has not reported an outcome of the batch.
     pub is_pending: bool,
-    /// The log already has the batch.
-    pub is_duplicate: bool,
+    /// The number of its records that the log already has.
+    pub duplicates: u64,
     /// The log already has a later batch.
-    pub is_out_of_order: bool,
+    pub is_overtaken: bool,
     /// The defect that explains the duplicate or the wrong order.
     pub defect: Option<Defect>,
 }
@@ -77,6 +77,9 @@ struct Irregularities {
     overtaken_at: SimTime,
     /// The appends for which the leader did not check the sequence number.
     unchecked: Vec<Append>,
+    /// The appends that did not continue the previous one in its stint, each with its first record number.
+    /// A batch that is no duplicate can only be overtaken by one of them.
+    jumps: BTreeSet<(u64, Span)>,
 }
 
 /// The state of one stream.
@@ -90,8 +93,8 @@ pub(super) struct StreamHistory {
     /// Batches without an outcome that were appended, or may be, in any order.
     pub open: Vec<Copies>,
     irregularities: Option<Box<Irregularities>>,
-    /// The latest append that was in order.
-    newest: Append,
+    /// The latest append.
+    latest: Append,
     /// The records that wait for metadata or for `buffer.memory`.
     pub blocked: Offers,
 }
@@ -195,21 +198,52 @@ impl StreamHistory {
         suspect_in_any_version(Clue::OvertakenByUncheckedBatch).filter(|_| was_overtaken)
     }
 
-    /// Whether `log` has the newest append, or an open batch that starts after the record `first`.
-    #[cold]
-    fn has_later(&self, first: u64, log: &Log) -> bool {
-        let later = self.open.iter().filter(|open| open.first > first);
-        later
-            .flat_map(|open| &open.spans)
-            .chain([&self.newest.span])
-            .any(|&span| log.overlaps(span))
+    /// Notes the place of an append in the order of the stream. Returns whether `log` already has a later batch.
+    #[inline]
+    pub(crate) fn is_overtaken(&mut self, batch: Batch, span: Span, log: &Log) -> bool {
+        let previous = std::mem::replace(
+            &mut self.latest,
+            Append {
+                first: batch.first,
+                span,
+            },
+        );
+        let continues = previous.span.stint == span.stint
+            && previous.first + previous.span.records() == batch.first;
+        if !continues && batch.first > 0 {
+            let irregularities = self.irregularities.get_or_insert_default();
+            irregularities.jumps.insert((batch.first, span));
+        }
+
+        let jumps = self
+            .irregularities
+            .iter()
+            .flat_map(|state| state.jumps.iter().rev());
+        jumps
+            .take_while(|(first, _)| *first > batch.first)
+            .any(|&(_, later)| log.overlaps(later))
     }
 
     /// Records that a leader appends a batch at `span`. `log` is the leader's log before the append.
     #[inline]
     pub(crate) fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
         let copies = self.copies(batch);
-        let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
+        // A follower can have copied only the first records of a batch before it was elected.
+        let kept = |earlier: &Span| {
+            let parts = log.between(earlier.start, earlier.end);
+            parts
+                .filter(|part| part.stint == earlier.stint)
+                .map(Span::records)
+                .sum()
+        };
+        let duplicates = copies
+            .spans
+            .iter()
+            .map(kept)
+            .max()
+            .unwrap_or(0)
+            .min(span.records());
+        let is_duplicate = duplicates > 0;
         let is_retry = !copies.spans.is_empty();
         let is_pending = copies.outcome == Outcome::Pending;
 
@@ -217,17 +251,10 @@ impl StreamHistory {
         copies.records = batch.records;
         copies.spans.push(span);
 
-        let is_out_of_order = self.newest.first > batch.first && self.has_later(batch.first, log);
-        if !is_out_of_order {
-            self.newest = Append {
-                first: batch.first,
-                span,
-            };
-        }
-
+        let is_overtaken = self.is_overtaken(batch, span, log);
         let defect = if is_duplicate {
             self.defect_of_duplicate(batch, log)
-        } else if is_out_of_order {
+        } else if is_overtaken {
             self.defect_of_reordering(batch, log)
         } else {
             None
@@ -235,8 +262,8 @@ impl StreamHistory {
         AppendAnomalies {
             is_retry,
             is_pending,
-            is_duplicate,
-            is_out_of_order: is_out_of_order && !is_duplicate,
+            duplicates,
+            is_overtaken,
             defect,
         }
     }

@@ -127,9 +127,12 @@ impl Monitor {
                 tracker.on_truncated(replica, before, out.removal(reason), broker, out);
             }
             NodeEvent::Deleted {
-                replica, reason, ..
+                replica,
+                reason,
+                is_change,
             } => {
-                if matches!(reason, LogShortening::Reassignment) {
+                // A new disk makes a broker replay old assignments, and so delete logs that it does not have.
+                if is_change && matches!(reason, LogShortening::Reassignment) {
                     stats.on_unassigned(replica);
                 }
             }

@@ -316,7 +316,7 @@ fn events_do_not_pass_before_a_removal() {
                 events = [{ change = 'isr-shrink', broker = 2, at = [] }]\n";
     lab.write("s.toml", text_of("no-expectation") + rest);
     run_in(&lab, "replay s.toml --strict --no-files")
-        .code(3)
+        .code(1)
         .out_has("cut short");
 }
 

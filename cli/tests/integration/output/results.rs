@@ -37,6 +37,17 @@ fn many_unused_topics_are_one_entry() {
 }
 
 #[test]
+fn a_broker_that_never_comes_back_and_reordered_records_are_warnings() {
+    assert_stored(
+        "warnings.txt",
+        &[
+            ("replay never-returns.toml --seed 1 --no-files", 0),
+            ("replay reordering.toml --no-files", 0),
+        ],
+    );
+}
+
+#[test]
 fn an_unconfirmed_rule_that_counts_replicas_gets_a_hint() {
     let check = "check isr --rule counts-replicas.toml --lag 2 --show none";
     assert_stored("unconfirmed.txt", &[(check, 3)]);

@@ -132,7 +132,7 @@ fn a_lower_bound_includes_the_times_that_have_finished() {
 
 #[test]
 fn a_consumer_that_has_not_caught_up_has_waited_since_its_start() {
-    for (limit, code) in [("80s", 1), ("100s", 3)] {
+    for (limit, code) in [("80s", 1), ("100s", 1), ("10h", 3)] {
         let condition = format!("consumer_caught_up_ms <= {limit}");
         let options = "--set topic.orders.size=1GB --set consumer.reader.start=30s \
             --set consumer.reader.auto.offset.reset=earliest --set open.ended=true";

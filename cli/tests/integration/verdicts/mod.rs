@@ -6,6 +6,7 @@ mod exit_held;
 mod exit_violated;
 mod gate;
 mod interrupted;
+mod metrics;
 mod premises;
 mod require_and_allow;
 mod runs;

@@ -198,6 +198,8 @@ pub(super) struct Cluster {
     pub partitions: Vec<Partition>,
     pub paused: BTreeSet<i32>,
     pub stopped: BTreeSet<i32>,
+    /// No event shows the retention of a follower. This is set if a leader turns out to have deleted records then.
+    pub has_missed_retention: bool,
     changed: BTreeSet<PartitionIndex>,
 }
 
@@ -221,6 +223,7 @@ impl Cluster {
             partitions,
             paused: BTreeSet::new(),
             stopped: BTreeSet::new(),
+            has_missed_retention: false,
         }
     }
 
@@ -376,7 +379,9 @@ impl Cluster {
         for result in &response.results {
             let replica = &self[result.partition].replicas[broker];
             let start = result.log_start_offset.min(replica.high_watermark);
-            if start > replica.log_start {
+            let is_sender = node == message.from;
+            if start > replica.log_start && is_sender == replica.has_role {
+                self.has_missed_retention |= is_sender;
                 self.change(result.partition).replica(*broker).log_start = start;
             }
         }

@@ -123,20 +123,23 @@ impl Health {
         }
     }
 
-    pub(super) fn event(&mut self, spec: &ClusterSpec, at: SimTime, event: &Event<'_>) {
+    pub(super) fn event(
+        &mut self,
+        spec: &ClusterSpec,
+        cluster: &Cluster,
+        at: SimTime,
+        event: &Event<'_>,
+    ) {
         use BrokerChangeKind::{RegistrationTimedOut, StartFailed, Started, Stopped, Unfenced};
-        if let Event::Change(Change::Broker(change)) = event
-            && change.kind == Started
-        {
-            self.starts.entry(change.broker).or_default().push(at);
-        }
-        if let Event::Change(Change::Broker(change)) = event
-            && matches!(change.kind, Stopped | Unfenced)
-        {
-            self.absent
-                .entry(change.broker)
-                .or_default()
-                .push((at, change.kind == Stopped));
+        if let Event::Change(Change::Broker(change)) = event {
+            let absent = self.absent.entry(change.broker).or_default();
+            match change.kind {
+                Started => self.starts.entry(change.broker).or_default().push(at),
+                Stopped => absent.push((at, true)),
+                // A heartbeat can still be on its way when its broker stops.
+                Unfenced if !cluster.stopped.contains(&change.broker) => absent.push((at, false)),
+                _ => {}
+            }
         }
 
         match *event {
@@ -273,7 +276,7 @@ impl Health {
         );
     }
 
-    /// Returns `None` if an outage reaches the end of the load. Whether that has ended is a verdict, and no metric.
+    /// Returns `None` if writes are blocked at the end of the load. Whether their outage has ended is a verdict, and no metric.
     fn recovery_after_faults(
         &self,
         spec: &ClusterSpec,
@@ -330,8 +333,9 @@ impl Health {
             return Some(Expected::Unfinished(millis(longest)));
         }
         let is_over =
-            |outage: &Range<SimTime>| outage.end + spec.outage_threshold < spec.end_of_load();
-        outages.0.iter().all(is_over).then_some(time(longest))
+            |period: &Range<SimTime>| period.end + spec.outage_threshold < spec.end_of_load();
+        let blocked = Periods::union(self.blocked(end).iter().chain([outages]));
+        blocked.0.iter().all(is_over).then_some(time(longest))
     }
 
     /// Returns the least and the most brokers that are not back. A broker that was unfenced can still be starting.

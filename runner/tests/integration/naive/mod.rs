@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer};
 use isrlab_sim::spec::ClusterSpec;
-use isrlab_sim::summary::metric::MetricReading;
+use isrlab_sim::summary::metric::{Component, MetricReading};
 use isrlab_sim::summary::{MetricId, ReadAt, RunSummary, Subset};
 
 use changes::Changes;
@@ -199,6 +199,19 @@ impl<'a> Naive<'a> {
             differences.extend(compare(&values, &own, &producer.name));
         }
 
+        if self.cluster.has_missed_retention {
+            let readers = [
+                Component::Consumers,
+                Component::Mirrors,
+                Component::ShareGroups,
+                Component::Formulas,
+            ];
+            differences.retain(|difference| {
+                let metric = difference.metric.metric();
+                metric.name.contains("records") || !readers.contains(&metric.needs)
+            });
+        }
+
         let is_positive = |expected| matches!(expected, Expected::Between(low, _) if low > 0.0);
         let all = under_load.into_iter().chain(settled);
         let positive = all.filter_map(|(id, expected)| is_positive(expected).then_some(id));
@@ -270,7 +283,7 @@ impl Observer for Naive<'_> {
         self.cluster.event(self.spec, event);
 
         let cluster = &self.cluster;
-        self.health.event(self.spec, at, event);
+        self.health.event(self.spec, cluster, at, event);
         self.records.event(self.spec, cluster, at, event);
         self.consumers.event(cluster, &self.records, at, event);
         self.readers.event(self.spec, &mut self.cluster, at, event);

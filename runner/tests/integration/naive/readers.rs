@@ -470,6 +470,7 @@ impl Readers {
             .iter_mut()
             .find(|reader| reader.name == sample.actor)
             .unwrap();
+        let gap_every = reader.gap_every;
         let source = reader.sources.get_mut(&index).unwrap();
         let committed = cluster[index].committed();
 
@@ -477,10 +478,11 @@ impl Readers {
             LagParts::Mirror { state, .. } => {
                 let counted = source.knows_backlog().then_some(source.backlog);
                 let open = RecordSet::stored(committed.end).without(&source.done);
-                let oldest = open
-                    .0
-                    .first()
-                    .map_or(committed.end, |run| run.offsets.start);
+                let is_record = |offset: &Offset| {
+                    gap_every.is_none_or(|every| (offset + 1) % Offset::from(every) != 0)
+                };
+                let mut offsets = open.0.into_iter().flat_map(|run| run.offsets);
+                let oldest = offsets.find(is_record).unwrap_or(committed.end);
                 (counted, oldest, state, sample.processed, MirrorBacklogLast)
             }
             LagParts::Share {

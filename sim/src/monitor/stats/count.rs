@@ -56,14 +56,15 @@ impl Stats {
 
     /// Handles a replica that starts or stops leading.
     pub(crate) fn on_role_changed(&mut self, replica: &Replica, now: SimTime) {
-        let partition = replica.partition();
-        if !replica.state().is_leading() {
-            let is_behind = false;
-            self.stalls
-                .restart(partition, replica.slot(), is_behind, &mut self.totals, now);
-        } else if replica.log().high_watermark < replica.log().log_end_offset {
-            self.stalls.begin(partition, replica.slot(), now);
-        }
+        let log = replica.log();
+        let is_behind = replica.state().is_leading() && log.high_watermark < log.log_end_offset;
+        self.stalls.on_role_changed(
+            replica.partition(),
+            replica.slot(),
+            is_behind,
+            &mut self.totals,
+            now,
+        );
     }
 
     /// Handles a log that had the offsets `before`, and now ends at `end`.

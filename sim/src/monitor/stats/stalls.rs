@@ -17,6 +17,8 @@ pub(super) struct Stalls {
     /// By partition and slot of the leader: the time since which its high watermark has been below its log end
     /// offset without advancing. [`NOT_BEHIND`] if it is not below.
     behind_since: Vec<[SimTime; REPLICAS_MAX]>,
+    /// The periods that a resignation has ended, and that are not counted yet.
+    resigned: Vec<HwPause>,
     /// A longer period can explain an outage, so the summary lists it.
     listed_above_ns: u64,
 }
@@ -25,6 +27,7 @@ impl Stalls {
     pub(super) fn new(partitions: usize, outage_threshold: SimDuration) -> Self {
         Stalls {
             behind_since: vec![[NOT_BEHIND; REPLICAS_MAX]; partitions],
+            resigned: Vec::new(),
             listed_above_ns: outage_threshold.as_nanos() / 2,
         }
     }
@@ -51,8 +54,52 @@ impl Stalls {
         self.count(partition, slot, since, totals, now);
     }
 
+    /// Handles a replica that starts or stops leading. It `is_behind` if it now leads with uncommitted records.
+    ///
+    /// One update of the metadata can take the role and return it. The period then continues.
+    pub(super) fn on_role_changed(
+        &mut self,
+        partition: PartitionIndex,
+        slot: ReplicaSlot,
+        is_behind: bool,
+        totals: &mut RunSummary,
+        now: SimTime,
+    ) {
+        if self.resigned.last().is_some_and(|last| last.time.end < now) {
+            self.count_resigned(totals);
+            self.resigned.clear();
+        }
+
+        let since = &mut self.behind_since[partition][slot];
+        if is_behind {
+            let mut ended = self.resigned.iter();
+            let own = ended.position(|pause| (pause.partition, pause.slot) == (partition, slot));
+            let began = own.map_or(now, |index| self.resigned.remove(index).time.start);
+            *since = began.min(*since);
+        } else if *since != NOT_BEHIND {
+            let time = std::mem::replace(since, NOT_BEHIND)..now;
+            self.resigned.push(HwPause {
+                partition,
+                slot,
+                time,
+            });
+        }
+    }
+
+    fn count_resigned(&self, totals: &mut RunSummary) {
+        for HwPause {
+            partition,
+            slot,
+            time,
+        } in &self.resigned
+        {
+            self.count(*partition, *slot, time.start, totals, time.end);
+        }
+    }
+
     /// Counts the open periods as if they ended `now`.
     pub(super) fn add_open(&self, totals: &mut RunSummary, now: SimTime) {
+        self.count_resigned(totals);
         for (partition, slots) in PartitionIndex::enumerate(&self.behind_since) {
             for (slot, &since) in slots.iter().enumerate() {
                 if since != NOT_BEHIND {

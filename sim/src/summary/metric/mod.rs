@@ -114,8 +114,10 @@ impl Premise {
         holds: |summary| summary.exercised.isr_checks > 0 && summary.replicas_left_at_end == 0,
     };
     const FOLLOWED: Premise = Premise {
-        sentence: "a leader looked for slow followers in its ISR, or a replica outside the ISR fetched",
-        holds: |summary| summary.exercised.isr_checks + summary.exercised.join_attempts > 0,
+        sentence: "a leader looked for slow followers in its ISR, or a replica outside the ISR fetched or was elected",
+        holds: |summary| {
+            summary.exercised.isr_checks + summary.exercised.join_attempts + summary.flaps > 0
+        },
     };
     /// A replica outside the ISR fetched.
     pub const JOIN_ATTEMPTED: Premise = Premise {
@@ -422,10 +424,15 @@ impl Metric {
     }
 
     /// Reads a metric of the end of the load again, after the run has settled. `None` for other metrics, and for
-    /// rates, which are per second of the load.
+    /// those that need the load: a rate falls without it, and a formula can keep its last lag while the backlog drains.
     pub fn reading_after_load(&self, summary: &RunSummary) -> Option<MetricReading> {
         let has_settled = summary.end_of_load.is_some();
-        if has_settled && self.read_at == ReadAt::EndOfLoad && self.unit != MetricUnit::PerSecond {
+        let needs_load = self.unit == MetricUnit::PerSecond
+            || matches!(
+                self.id,
+                MetricId::ReportedLagAboveMax | MetricId::ReportedLagWrongMs
+            );
+        if has_settled && self.read_at == ReadAt::EndOfLoad && !needs_load {
             (self.read)(summary)
         } else {
             None

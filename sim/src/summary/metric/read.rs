@@ -267,14 +267,13 @@ pub(super) fn last_lag(counts: LagCounts) -> Option<MetricReading> {
     signed(counts.last?)
 }
 
-/// Reads the highest reported lag. It is only a lower bound if a reader is falling behind, or if an unreported backlog
-/// would raise it.
+/// Reads the highest reported lag. It is only a lower bound if a reader was falling behind under load, or if an
+/// unreported backlog would raise it.
 pub(super) fn highest_lag(summary: &RunSummary) -> Option<MetricReading> {
     let counts = summary.lag.reported();
     let max = counts.max?;
 
-    let mut readers = summary.lag.readers.values();
-    if readers.any(|reader| reader.backlog.growth_per_s() > 0.0) {
+    if grew_under_load(summary.at(ReadAt::EndOfLoad).lag.readers.values()) {
         return gauge(MetricValue::Count(max), true);
     }
     if counts.max_with_unreported <= max {
@@ -303,15 +302,19 @@ pub(super) fn time_with_wrong_lag(counts: LagCounts) -> Option<MetricReading> {
     )
 }
 
-/// Reads the most records that one of the backlogs ever had. It counts as rising while a reader is falling behind.
-pub(super) fn peak<'a>(backlogs: impl Iterator<Item = &'a Backlog>) -> Option<MetricReading> {
-    let mut records_max = 0;
-    let mut is_rising = false;
-    for backlog in backlogs {
-        records_max = backlog.records_max.max(records_max);
-        is_rising |= backlog.growth_per_s() > 0.0;
-    }
-    gauge(MetricValue::Count(records_max), is_rising)
+/// Whether a backlog was growing. The end of the load stops that, so `readers` must be those of that moment.
+fn grew_under_load<'a>(mut readers: impl Iterator<Item = &'a ReaderSummary>) -> bool {
+    readers.any(|reader| reader.backlog.growth_per_s() > 0.0)
+}
+
+/// Reads the largest backlog that one of the `readers` ever had. It counts as rising if one was falling behind under load.
+pub(super) fn peak<'a, I: Iterator<Item = &'a ReaderSummary>>(
+    summary: &'a RunSummary,
+    readers: fn(&'a crate::summary::LagSummary) -> I,
+) -> Option<MetricReading> {
+    let peaks = readers(&summary.lag).map(|reader| reader.backlog.records_max);
+    let is_rising = grew_under_load(readers(&summary.at(ReadAt::EndOfLoad).lag));
+    gauge(MetricValue::Count(peaks.max().unwrap_or(0)), is_rising)
 }
 
 fn end(summary: &RunSummary) -> SimTime {

@@ -855,7 +855,7 @@ metrics! {
         name: "mirror_backlog_max", label: "peak mirror backlog", prominence: Main,
         unit: Count, over_seeds: Max, read_at: EndOfLoad,
         needs: Mirrors, on_real_brokers: Unobserved, premise: MIRROR_LOADED,
-        read: |run| peak(run.lag.mirrors().map(|mirror| &mirror.backlog)),
+        read: |run| peak(run, |lag| lag.mirrors()),
         doc: BACKLOG_MAX,
     }
     MirrorBacklogGrowthPerS {
@@ -898,7 +898,7 @@ metrics! {
         name: "share_backlog_max", label: "peak group backlog", prominence: Main,
         unit: Count, over_seeds: Max, read_at: EndOfLoad,
         needs: ShareGroups, on_real_brokers: Unobserved, premise: GROUP_LOADED,
-        read: |run| peak(run.lag.share_groups().map(|group| &group.backlog)),
+        read: |run| peak(run, |lag| lag.share_groups()),
         doc: BACKLOG_MAX,
     }
     ShareBacklogGrowthPerS {
