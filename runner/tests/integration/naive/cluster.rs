@@ -381,7 +381,7 @@ impl Cluster {
             let start = result.log_start_offset.min(replica.high_watermark);
             let is_sender = node == message.from;
             if start > replica.log_start && is_sender == replica.has_role {
-                self.has_missed_retention |= is_sender;
+                self.has_missed_retention |= *broker == self[result.partition].latest;
                 self.change(result.partition).replica(*broker).log_start = start;
             }
         }

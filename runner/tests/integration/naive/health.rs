@@ -207,12 +207,23 @@ impl Health {
 
     /// Returns for each partition the periods in which it could not commit.
     pub(super) fn blocked(&self, end: SimTime) -> Vec<Periods> {
-        let by_state = self.periods(end, |state| {
-            !state.has_running_leader || state.spare_members < 0
-        });
-        let both = by_state.into_iter().zip(self.obstacles.clone());
-        both.map(|(periods, obstacles)| periods.0.into_iter().chain(obstacles).collect())
-            .collect()
+        let leaderless = self.periods(end, |state| !state.has_running_leader);
+        let under_min_isr = self.periods(end, |state| state.spare_members < 0);
+        let of_partition = |index: usize| {
+            let mut periods = [leaderless[index].0.clone(), self.obstacles[index].clone()].concat();
+            // Before Kafka 3.7, a small ISR still commits the records of producers without acks=all.
+            for period in &under_min_isr[index].0 {
+                let mut from = period.start;
+                let commits = self.commits[index].iter();
+                for &commit in commits.filter(|&&at| period.start < at && at < period.end) {
+                    periods.push(from..commit);
+                    from = commit + SimDuration::from_nanos(1);
+                }
+                periods.push(from..period.end);
+            }
+            periods.into_iter().collect()
+        };
+        (0..self.states.len()).map(of_partition).collect()
     }
 
     /// `outages` are the periods in which any partition had one.

@@ -477,12 +477,18 @@ impl Readers {
         let (counted, oldest, state, finished, metric) = match sample.parts {
             LagParts::Mirror { state, .. } => {
                 let counted = source.knows_backlog().then_some(source.backlog);
-                let open = RecordSet::stored(committed.end).without(&source.done);
-                let is_record = |offset: &Offset| {
-                    gap_every.is_none_or(|every| (offset + 1) % Offset::from(every) != 0)
+                let is_record =
+                    |offset: &Offset| (offset + 1) % Offset::from(gap_every.unwrap()) != 0;
+                let oldest = match gap_every {
+                    None => committed.end - sample.backlog,
+                    Some(_) => {
+                        let records = (0..committed.end).rev().filter(is_record);
+                        records
+                            .take(sample.backlog as usize)
+                            .last()
+                            .unwrap_or(committed.end)
+                    }
                 };
-                let mut offsets = open.0.into_iter().flat_map(|run| run.offsets);
-                let oldest = offsets.find(is_record).unwrap_or(committed.end);
                 (counted, oldest, state, sample.processed, MirrorBacklogLast)
             }
             LagParts::Share {

@@ -103,11 +103,11 @@ impl Replicas {
                 self.bytes_appended += bytes;
                 let key = (replica.partition, Some(span.stint));
                 let (_, ends) = self.sizes.entry(key).or_insert((span.start, vec![0]));
-                let before = ends[ends.len() - 1] + header;
+                let before = ends[ends.len() - 1];
                 let records = i64::from(batch.records);
-                ends.extend(
-                    (1..=records).map(|number| before + (bytes - header) * number / records),
-                );
+                // A log gives all records of a batch the same whole size.
+                let record_bytes = (bytes - header) / records;
+                ends.extend((1..=records).map(|number| before + header + record_bytes * number));
             }
             Event::Evidence(Evidence::FaultApplied {
                 fault,
