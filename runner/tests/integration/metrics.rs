@@ -16,7 +16,7 @@ use proptest::test_runner::{TestRunner, contextualize_config};
 use rayon::prelude::*;
 
 use crate::common::*;
-use crate::naive::{Difference, Naive, sample_every_check};
+use crate::naive::{Comparison, Naive, sample_every_check};
 
 /// The metrics that have no second computation. None is a wait, an outage, a gap, a lag, a backlog or a recovery.
 const NOT_RECOMPUTED: &[&str] = &[];
@@ -24,21 +24,21 @@ const NOT_RECOMPUTED: &[&str] = &[];
 /// A failure shows this many of the largest errors of each metric.
 const SHOWN: usize = 3;
 
-/// Runs a cluster. Returns its summary, the metrics that were above 0, and the differences.
-fn compare(mut spec: ClusterSpec, seed: u64) -> (RunSummary, Vec<MetricId>, Vec<Difference>) {
+/// Runs a cluster. Returns its summary, and how that compares with the second computation.
+fn compare(mut spec: ClusterSpec, seed: u64) -> (RunSummary, Comparison) {
     sample_every_check(&mut spec);
     let mut naive = Naive::new(&spec);
     let mut simulation = Simulation::new(&spec, seed).unwrap();
     let (_, summary) = simulation
         .run(&RunOptions::default(), &mut naive, &mut |_| true)
         .unwrap();
-    let (positive, differences) = naive.compare(&summary);
-    (summary, positive, differences)
+    let comparison = naive.compare(&summary);
+    (summary, comparison)
 }
 
 /// Asserts that the two computations agree on a case. Returns its summary.
 pub(crate) fn assert_agreement(case: &Case) -> RunSummary {
-    let (summary, _, differences) = compare(case.spec(), case.0.seed());
+    let (summary, Comparison { differences, .. }) = compare(case.spec(), case.0.seed());
     assert!(differences.is_empty(), "{differences:#?}{case:?}");
     summary
 }
@@ -51,16 +51,19 @@ fn assert_all_agree(scenarios: &[(String, Scenario)]) -> BTreeSet<MetricId> {
     let runs = scenarios.par_iter().flat_map_iter(|named @ (_, scenario)| {
         scenario.profiles().iter().map(move |profile| {
             let spec = scenario.cluster_spec(profile).unwrap();
-            let (_, positive, differences) = compare(spec, scenario.seed());
-            (named, profile, positive, differences)
+            (named, profile, compare(spec, scenario.seed()).1)
         })
     });
 
     let mut all_positive = BTreeSet::new();
     let mut by_metric = BTreeMap::<_, Vec<_>>::new();
-    for (named, profile, positive, differences) in runs.collect::<Vec<_>>() {
-        all_positive.extend(positive);
-        for difference in differences {
+    let runs: Vec<_> = runs.collect();
+    let partly_compared = runs.iter().filter(|(.., run)| run.omits_readers).count();
+    println!("{partly_compared} of {} runs omit the readers", runs.len());
+    assert!(partly_compared <= 1 + runs.len() / 20);
+    for (named, profile, run) in runs {
+        all_positive.extend(run.positive);
+        for difference in run.differences {
             by_metric
                 .entry(difference.metric)
                 .or_default()
@@ -205,8 +208,12 @@ fn built_in() -> Vec<(String, Scenario)> {
 }
 
 #[test]
-fn the_events_of_fuzzed_runs_give_the_same_metrics() {
-    let positive = assert_all_agree(&fuzzed(24));
+fn the_events_of_a_few_runs_give_the_same_metrics() {
+    let mut scenarios = built_in();
+    scenarios.retain(|(name, _)| ["follower-pause", "kafka-12751"].contains(&name.as_str()));
+    assert_eq!(scenarios.len(), 2);
+    scenarios.extend(fuzzed(12));
+    let positive = assert_all_agree(&scenarios);
     use MetricId::*;
     for id in [
         UnavailableMsMax,

@@ -78,6 +78,8 @@ pub struct RunSummary {
     pub brokers_down_for_good: Vec<DownForGood>,
     /// The brokers that were started again, and have not come back. Their `partitions` are those without a full ISR.
     pub brokers_not_back: Vec<DownForGood>,
+    /// Whether another broker is due to restart, or has only just started. It may never come back either.
+    pub has_pending_start: bool,
     /// Whether a majority of the voters had empty disks at the same time.
     pub has_lost_metadata: bool,
     /// Virtual time that the run covered, including the time in which it settled, nanoseconds.

@@ -67,9 +67,15 @@ impl Cluster {
             .filter(|&&broker| !self.brokers[broker].is_running())
             .map(|&broker| self.down_for_good(broker, |_| true))
             .collect();
-        summary.brokers_not_back = (0..self.brokers.len() as u16)
+        let (not_back, starting): (Vec<_>, Vec<_>) = (0..self.brokers.len() as u16)
             .map(BrokerIndex)
-            .filter(|&broker| self.is_not_back(broker))
+            .filter(|broker| {
+                !self.brokers[*broker].is_serving() && !self.never_restarted.contains(broker)
+            })
+            .partition(|&broker| self.has_failed_to_start(broker));
+        summary.has_pending_start = !starting.is_empty();
+        summary.brokers_not_back = not_back
+            .into_iter()
             .map(|broker| {
                 self.down_for_good(broker, |state| {
                     state.leader.is_none() || !state.isr.contains(&broker)
@@ -113,16 +119,16 @@ impl Cluster {
         summary
     }
 
-    /// Whether a broker was started again, and has not come back.
-    fn is_not_back(&self, broker: BrokerIndex) -> bool {
+    /// Whether a broker that serves no requests has had its chance: a start of it has ended, or has taken very long.
+    fn has_failed_to_start(&self, broker: BrokerIndex) -> bool {
         let returned_at = self.environment.monitor.tracker().returned_at(broker);
         let restarts = self.environment.machines[broker].restarts.iter();
-        let attempts = restarts.filter(|&&at| Some(at) > returned_at).count();
-
-        // A run with a repeated fault can end in the middle of an ordinary start.
-        let is_ordinary_start =
-            returned_at.is_some() && attempts == 1 && self.brokers[broker].is_running();
-        attempts > 0 && !is_ordinary_start && !self.never_restarted.contains(&broker)
+        let mut attempts = restarts.filter(|&&at| Some(at) > returned_at);
+        attempts.next().is_some_and(|&first| {
+            attempts.next().is_some()
+                || !self.brokers[broker].is_running()
+                || self.now() - first > self.spec.quiet_time()
+        })
     }
 
     /// Describes a broker that never returns, with those of its partitions for which `is_listed` is true.

@@ -512,8 +512,8 @@ fn a_rule_with_its_own_durations_is_checked_at_both_default_lag_times() {
     );
 
     // Half of 30 s is no divisor of the wait.
-    lab.run_line(&format!("{CHECK} --rule rejoin-wait --lag 2 --strict"))
-        .code(0)
+    lab.run_line(&format!("{CHECK} --rule rejoin-wait --lag 2"))
+        .code(3)
         .out_has("Not checked: rejoin-wait with a replica.lag.time.max.ms of 30 s");
 
     // An invariant that only fits 10 s does not hide the rule's violation at 30 s.

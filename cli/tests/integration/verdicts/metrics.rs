@@ -56,6 +56,24 @@ fn an_elected_leader_does_not_expand_its_isr() {
 }
 
 #[test]
+fn a_broker_that_may_still_come_back_leaves_its_limit_untested() {
+    let lab = lab();
+    let text = lab.read("open-events.toml").replace(
+        r#"events = [{ change = "election", at = [] }]"#,
+        r#"holds = "brokers_not_back == 0""#,
+    );
+    for (crash, code) in [
+        ("at = '10s', restart.after = '5s'", 0),
+        ("at = '59s', restart.after = '2s'", 3),
+        ("at = '10s', restart.after = '1h'", 3),
+    ] {
+        let crash = format!("broker = 2, {crash}");
+        lab.write("s.toml", text.replace(r#"broker = 1, at = "55s""#, &crash));
+        replay(&lab, "s.toml", code);
+    }
+}
+
+#[test]
 fn a_crash_ends_a_pause() {
     let results = replay(&lab(), "probe.toml", 0);
     assert_eq!(

@@ -89,6 +89,12 @@ pub(crate) fn search_all(
     plan.drop_settled();
 
     add_untested_comparisons(&coverage, &plan.tasks, results);
+    // A rule can be sound at one lag time, and harmful at the other.
+    let skipped = settings.iter().filter_map(|setting| {
+        let (subject, _) = setting.custom.as_deref()?.skipped_lag_time.as_ref()?;
+        Some(subject.clone())
+    });
+    results.untested.extend(skipped.unique());
 
     if !request.stops_at_counterexample {
         results.warnings = gap::hints(&plan.tasks, request, &search.remaining_budget());

@@ -242,11 +242,12 @@ fn at_each_lag_time(
 
     let invariant_name = invariant.map(|invariant| invariant.name.as_str());
     let rule_name = rule.map(|(table, _)| table.name());
-    custom.skipped_lag_time = Some(format!(
-        "Not checked: {} with a replica.lag.time.max.ms of {}, because {error}.",
+    let subject = format!(
+        "{} with a replica.lag.time.max.ms of {}",
         invariant_name.into_iter().chain(rule_name).join(" under "),
         seconds(skipped_ms)
-    ));
+    );
+    custom.skipped_lag_time = Some((subject, error.to_string()));
     Ok(vec![custom])
 }
 

@@ -208,8 +208,12 @@ pub(super) fn warnings(tasks: &[Task], default_states_max: Option<usize>) -> Vec
 /// Warns if the model leaves out a lag time, or if `--lag` or `--followers` makes it too small for the user's expressions.
 fn coverage_warnings(tasks: &[Task]) -> Vec<String> {
     let settings = || tasks.iter().map(|task| &task.setting);
-    let lag_times =
-        settings().filter_map(|setting| setting.custom.as_deref()?.skipped_lag_time.clone());
+    let lag_times = settings().filter_map(|setting| {
+        let (subject, reason) = setting.custom.as_deref()?.skipped_lag_time.as_ref()?;
+        Some(format!(
+            "Not checked: {subject}, because {reason}. To check only one lag time, --set it."
+        ))
+    });
     let skipped = settings().filter_map(|setting| {
         let interval = setting.custom.as_deref()?.skipped_interval.as_ref()?;
         Some(format!(

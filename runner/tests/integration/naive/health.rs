@@ -365,9 +365,7 @@ impl Health {
                 .last()
                 .is_some_and(|(stopped_at, _)| starts.last() >= Some(stopped_at));
 
-            bounds[0] += f64::from(
-                is_absent && is_starting && attempts > usize::from(unfenced_at.is_some()),
-            );
+            bounds[0] += f64::from(is_absent && is_starting && attempts > 1);
             bounds[1] +=
                 f64::from(is_absent || unfenced_at.is_some_and(|at| end - at < OPENING_MAX));
         }

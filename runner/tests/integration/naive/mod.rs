@@ -70,6 +70,15 @@ pub(crate) struct Difference {
     pub text: String,
 }
 
+/// The result of [`Naive::compare`].
+pub(crate) struct Comparison {
+    /// The metrics that had a value above 0.
+    pub positive: Vec<MetricId>,
+    pub differences: Vec<Difference>,
+    /// Whether the lags and backlogs of readers were left out, because the events lack a log start offset.
+    pub omits_readers: bool,
+}
+
 /// Follows one run, and computes its metrics.
 pub(crate) struct Naive<'a> {
     spec: &'a ClusterSpec,
@@ -171,8 +180,8 @@ impl<'a> Naive<'a> {
     }
 
     /// Compares the metrics with those of the run that it has observed: at the end of the load, after the run has
-    /// settled, and for each producer. Returns the metrics that had a value above 0, and the differences.
-    pub(crate) fn compare(mut self, summary: &RunSummary) -> (Vec<MetricId>, Vec<Difference>) {
+    /// settled, and for each producer.
+    pub(crate) fn compare(mut self, summary: &RunSummary) -> Comparison {
         self.measure();
         let end = SimTime::from_nanos(summary.duration_ns);
         let mut settled = self.values(end);
@@ -199,7 +208,8 @@ impl<'a> Naive<'a> {
             differences.extend(compare(&values, &own, &producer.name));
         }
 
-        if self.cluster.has_missed_retention {
+        let omits_readers = self.cluster.has_missed_retention;
+        if omits_readers {
             let readers = [
                 Component::Consumers,
                 Component::Mirrors,
@@ -215,7 +225,11 @@ impl<'a> Naive<'a> {
         let is_positive = |expected| matches!(expected, Expected::Between(low, _) if low > 0.0);
         let all = under_load.into_iter().chain(settled);
         let positive = all.filter_map(|(id, expected)| is_positive(expected).then_some(id));
-        (positive.collect(), differences)
+        Comparison {
+            positive: positive.collect(),
+            differences,
+            omits_readers,
+        }
     }
 }
 

@@ -47,6 +47,12 @@ pub(super) fn elapsed(time: TimeInState) -> Option<MetricReading> {
     gauge(MetricValue::Nanos(time.elapsed_ns), time.is_rising)
 }
 
+/// Counts the brokers that are not back. That can rise while another one may still start.
+pub(super) fn brokers_not_back(summary: &RunSummary) -> Option<MetricReading> {
+    let count = MetricValue::Count(summary.brokers_not_back.len() as i64);
+    gauge(count, summary.has_pending_start)
+}
+
 /// Reads the longest time without a leader. It counts as rising while a partition has none.
 pub(super) fn leaderless(summary: &RunSummary) -> Option<MetricReading> {
     let longest = MetricValue::Nanos(summary.history.leaderless_max.as_nanos());

@@ -236,8 +236,8 @@ metrics! {
         name: "brokers_not_back", label: "brokers not back", prominence: Main,
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
-        read: |run| count(run.brokers_not_back.len() as u64),
-        doc: "Brokers that were started again, but serve no requests when the run ends. One that has come back before, and is only in its next start, does not count.",
+        read: brokers_not_back,
+        doc: "Brokers that were started again, but serve no requests when the run ends. While a first attempt is recent or still to come, the count is only a lower bound.",
     }
 
     // Logs and high watermarks
