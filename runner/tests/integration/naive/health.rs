@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use isrlab_protocol::LeaderSettings;
+use isrlab_protocol::{Acks, LeaderSettings};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{BrokerChangeKind, Change, Event, Evidence, PartitionIndex, RecordEvent};
 use isrlab_sim::spec::{ClusterSpec, FaultEffect, OperatorCommand, Wait};
@@ -42,6 +42,8 @@ pub(super) struct Health {
     obstacles: Vec<Vec<Range<SimTime>>>,
     /// By partition: when a leader raised its high watermark.
     commits: Vec<Vec<SimTime>>,
+    /// By partition: whether a producer of its topic has `acks=all`.
+    has_acks_all: Vec<bool>,
     /// From Kafka 3.7 on, `min.insync.replicas` is at most the number of replicas.
     caps_min_isr: bool,
     active_faults: u32,
@@ -68,7 +70,14 @@ impl Health {
             .iter()
             .any(|broker| broker.fetch_arrivals.is_some());
         let is_disturbed = has_script && !spec.faults.is_empty();
+        let has_acks_all = spec.topics.iter().enumerate().flat_map(|(index, topic)| {
+            let mut producers = spec.producers.iter();
+            let has_one = producers
+                .any(|producer| producer.topic == index && producer.settings.acks == Acks::All);
+            vec![has_one; topic.partitions.len()]
+        });
         Health {
+            has_acks_all: has_acks_all.collect(),
             states: vec![Vec::new(); partitions],
             obstacles: vec![Vec::new(); partitions],
             commits: vec![Vec::new(); partitions],
@@ -211,10 +220,12 @@ impl Health {
         let under_min_isr = self.periods(end, |state| state.spare_members < 0);
         let of_partition = |index: usize| {
             let mut periods = [leaderless[index].0.clone(), self.obstacles[index].clone()].concat();
-            // Before Kafka 3.7, a small ISR still commits the records of producers without acks=all.
+            // Before Kafka 3.7, a small ISR still commits records. It then blocks only a producer with acks=all.
             for period in &under_min_isr[index].0 {
                 let mut from = period.start;
-                let commits = self.commits[index].iter();
+                let commits = self.commits[index]
+                    .iter()
+                    .filter(|_| !self.has_acks_all[index]);
                 for &commit in commits.filter(|&&at| period.start < at && at < period.end) {
                     periods.push(from..commit);
                     from = commit + SimDuration::from_nanos(1);
