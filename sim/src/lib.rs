@@ -14,7 +14,8 @@
 //! |---|---|
 //! | `simulation` | runs a cluster together with its history checker |
 //! | `confirm` | tests the suspected cause of a violation, by a run with the fix |
-//! | `world` | the event loop: builds the nodes, routes their events and applies faults |
+//! | `world` | the event loop: builds the nodes and routes their events |
+//! | `faults` | starts and ends faults, and takes the steps of operations |
 //! | `clients` | producers, mirrors and share groups |
 //! | `environment` | turns the effects of a node into scheduled events |
 //! | `timestamps` | writes and validates the timestamps of records |
@@ -38,6 +39,7 @@ mod confirm;
 pub mod engine;
 mod environment;
 pub mod event;
+mod faults;
 mod hardware;
 pub mod history;
 pub mod interval;

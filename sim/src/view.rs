@@ -9,7 +9,9 @@ use crate::engine::SimTime;
 use crate::hardware::machine::Machine;
 use crate::hardware::network::Network;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
-use isrlab_protocol::node::{Broker, BrokerChangeKind, Config, Host, NodeEvent, Replica, clock_ms};
+use isrlab_protocol::node::{
+    Broker, BrokerChangeKind, Config, ControllerNode, Host, NodeEvent, Replica, clock_ms,
+};
 use isrlab_protocol::{FollowerState, History, LogOffsets, Offset, ReplicaSlot, StintId};
 
 /// The replica of a partition that began to lead in the highest epoch. A broker forgets its role
@@ -129,6 +131,36 @@ pub(crate) struct View<'a> {
 }
 
 impl<'a> View<'a> {
+    pub(crate) fn broker(&self, index: BrokerIndex) -> &'a Broker {
+        &self.brokers[index.index()]
+    }
+
+    /// Returns a broker's replica of a partition; `None` if the partition is never assigned to that broker.
+    pub(crate) fn host_on(&self, broker: BrokerIndex, partition: PartitionIndex) -> Option<Host> {
+        self.config.partitions[partition]
+            .hosts
+            .iter()
+            .copied()
+            .find(|host| host.broker == broker)
+    }
+
+    /// Returns the controller's leader of a partition, if that replica has taken over.
+    pub(crate) fn acting_leader(
+        &self,
+        controller: &ControllerNode,
+        partition: PartitionIndex,
+    ) -> Option<Host> {
+        let leader = controller.state().partition(partition)?.leader?;
+        let host = self.host_on(leader, partition)?;
+        let replica = self.broker(leader).replica(host.replica);
+        replica.state().is_leading().then_some(host)
+    }
+
+    /// Whether a broker accepts connections, and is not paused.
+    pub(crate) fn is_responsive(&self, broker: BrokerIndex) -> bool {
+        self.broker(broker).is_serving() && !self.machines[broker.index()].is_paused()
+    }
+
     pub(crate) fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
         self.replica_on(self.config.partitions[partition].hosts[slot])
     }

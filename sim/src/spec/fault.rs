@@ -199,20 +199,25 @@ impl FaultEffect {
 
     /// Calls `visit` with each partition that the effect names.
     pub(crate) fn visit_partitions(&self, mut visit: impl FnMut(PartitionRef)) {
-        use OperatorCommand::*;
+        use {BrokerFault::*, OperatorCommand::*};
         if let Some(Target::One(BrokerRef::LeaderOf { topic, partition })) = self.target() {
             visit((topic, partition));
         }
 
         match self {
             Self::Partition(partition, _)
-            | Self::Brokers(_, BrokerFault::FetcherStall(partition, _))
+            | Self::Brokers(_, FetcherStall(partition, _))
             | Self::Admin(PreferLeader(partition, _) | CancelReassignment(partition)) => {
                 visit(*partition)
             }
             Self::Admin(Elect(partitions, _)) => partitions.iter().copied().for_each(visit),
             Self::Admin(Reassign(moves)) => moves.targets.keys().copied().for_each(visit),
-            Self::Brokers(..)
+            Self::Brokers(
+                _,
+                Pause(_) | Stop(..) | DiskDelay { .. } | Limit { .. } | MetadataDelay(_),
+            )
+            | Self::Brokers(_, Throttle(_) | LagTimeout(_) | DeleteCheckpoints)
+            | Self::Brokers(_, MetadataRefresh | SessionExpiry | Heartbeat)
             | Self::Restarts(..)
             | Self::Links { .. }
             | Self::Hold { .. }
@@ -220,6 +225,93 @@ impl FaultEffect {
             | Self::Admin(SetMinIsr(..))
             | Self::Mirror { .. }
             | Self::ShareWrites { .. } => {}
+        }
+    }
+
+    /// Returns the key of a value that is 0 or empty, and must not be.
+    pub(super) fn zero_key(&self) -> Option<&'static str> {
+        use {BrokerFault::*, Impairment::*, OperatorCommand::*};
+        let length = self.length().is_zero().then_some("for");
+        match self {
+            Self::Links { links, how, .. } => {
+                let extra = match how {
+                    Delay(extra) | Jitter(extra) => extra.is_zero().then_some("extra"),
+                    Stall | Drop | Loss(_) => None,
+                };
+                let lacks_side = matches!(links, LinkSet::Between { from, .. } if from.is_empty());
+                length.or(extra).or(lacks_side.then_some("from"))
+            }
+            Self::Brokers(_, fault) => match fault {
+                Pause(_) | Limit { .. } | MetadataDelay(_) => length,
+                DiskDelay { extra, .. } => length.or(extra.is_zero().then_some("extra")),
+                Throttle(rates) => rates.is_empty().then_some("rates"),
+                Stop(..) | FetcherStall(..) | LagTimeout(_) | DeleteCheckpoints
+                | MetadataRefresh | SessionExpiry | Heartbeat => None,
+            },
+            Self::Admin(SetMinIsr(_, value)) => (*value == 0).then_some("min.insync.replicas"),
+            Self::Admin(Reassign(moves)) => {
+                (moves.concurrency == Some(0) && !moves.targets.is_empty()).then_some("concurrency")
+            }
+            Self::Hold { .. } | Self::Controller(..) | Self::ShareWrites { .. } => length,
+            Self::Admin(PreferLeader(..) | Elect(..) | CancelReassignment(_))
+            | Self::Restarts(..)
+            | Self::Partition(..)
+            | Self::Mirror { .. } => None,
+        }
+    }
+
+    /// Returns how long a request that it has delayed can still be pending after its end.
+    pub(super) fn delay_after_end(&self, spec: &ClusterSpec) -> Option<SimDuration> {
+        use {BrokerFault::*, Impairment::*};
+        match *self {
+            Self::Links { how, .. } => match how {
+                Delay(extra) => Some(extra),
+                Drop => Some(spec.reconnect_time()),
+                Stall | Jitter(_) | Loss(_) => None,
+            },
+            Self::Brokers(_, ref fault) => match *fault {
+                DiskDelay { extra, .. } => Some(extra),
+                Pause(_)
+                | Stop(..)
+                | Limit { .. }
+                | MetadataDelay(_)
+                | FetcherStall(..)
+                | Throttle(_)
+                | LagTimeout(_)
+                | DeleteCheckpoints
+                | MetadataRefresh
+                | SessionExpiry
+                | Heartbeat => None,
+            },
+            Self::Restarts(..)
+            | Self::Hold { .. }
+            | Self::Controller(..)
+            | Self::Admin(_)
+            | Self::Partition(..)
+            | Self::Mirror { .. }
+            | Self::ShareWrites { .. } => None,
+        }
+    }
+
+    /// Whether it only slows down its brokers, and so does nothing to a stopped one.
+    ///
+    /// A cut is more than that, because it also keeps a stopped broker's machine from refusing connections.
+    pub(crate) fn only_slows(&self) -> bool {
+        use BrokerFault::*;
+        match self {
+            Self::Links { how, .. } => !how.is_cut(),
+            Self::Brokers(_, fault) => match fault {
+                DiskDelay { .. } | Limit { .. } | MetadataDelay(_) | Throttle(_) => true,
+                Pause(_) | Stop(..) | FetcherStall(..) | LagTimeout(_) | DeleteCheckpoints
+                | MetadataRefresh | SessionExpiry | Heartbeat => false,
+            },
+            Self::Restarts(..)
+            | Self::Hold { .. }
+            | Self::Controller(..)
+            | Self::Admin(_)
+            | Self::Partition(..)
+            | Self::Mirror { .. }
+            | Self::ShareWrites { .. } => false,
         }
     }
 
@@ -418,7 +510,10 @@ pub enum Impairment {
 impl Impairment {
     /// Whether no message passes.
     pub fn is_cut(self) -> bool {
-        matches!(self, Self::Stall | Self::Drop)
+        match self {
+            Self::Stall | Self::Drop => true,
+            Self::Delay(_) | Self::Jitter(_) | Self::Loss(_) => false,
+        }
     }
 }
 

@@ -156,19 +156,8 @@ impl ClusterSpec {
             .map(|producer| producer.settings.response_timeout())
             .map(|(timeout, _)| timeout)
             .filter(is_finite);
-        // A request that a fault has delayed can still be pending after the fault has ended.
-        let delays = self.faults.iter().filter_map(|fault| match fault.effect {
-            FaultEffect::Brokers(_, BrokerFault::DiskDelay { extra, .. })
-            | FaultEffect::Links {
-                how: Impairment::Delay(extra),
-                ..
-            } => Some(extra),
-            FaultEffect::Links {
-                how: Impairment::Drop,
-                ..
-            } => Some(self.reconnect_time()),
-            _ => None,
-        });
+        let effects = self.faults.iter().map(|fault| &fault.effect);
+        let delays = effects.filter_map(|effect| effect.delay_after_end(self));
         let timeouts = [
             self.replication.session_timeout(&self.profile),
             self.replication.replica_lag_time_max,

@@ -4,8 +4,8 @@
 //! depend on the Kafka version or on several sections together, and faults that a program has built.
 
 use super::{
-    BrokerFault, BrokerRef, ClusterSpec, FaultEffect, FaultSpec, Impairment, LinkSet, LinkSpec,
-    Node, OperatorCommand, REPLICAS_MAX, Target,
+    BrokerFault, BrokerRef, ClusterSpec, FaultEffect, FaultSpec, Impairment, LinkSpec, Node,
+    OperatorCommand, REPLICAS_MAX, Target,
 };
 use isrlab_protocol::profile::FetchSizeRule;
 
@@ -49,7 +49,7 @@ impl ClusterSpec {
             accepted: accepted.to_owned(),
         };
 
-        if let Some(key) = zero_key(&fault.effect) {
+        if let Some(key) = fault.effect.zero_key() {
             return Err(error(
                 format!("has no `{key}`"),
                 "a value that is not 0 or empty",
@@ -87,6 +87,7 @@ impl ClusterSpec {
 
     /// Whether the cluster has every broker, topic, partition, mirror and share group that a fault names.
     fn has_targets_of(&self, fault: &FaultSpec) -> bool {
+        use {BrokerFault::*, OperatorCommand::*};
         let has_broker = |id: &i32| self.brokers.iter().any(|broker| broker.id == *id);
 
         let mut has_partitions = true;
@@ -107,14 +108,21 @@ impl ClusterSpec {
         });
 
         let has_others = match &fault.effect {
-            FaultEffect::Brokers(_, BrokerFault::LagTimeout(follower)) => has_broker(follower),
-            FaultEffect::Admin(OperatorCommand::Reassign(moves)) => {
-                moves.targets.values().flatten().all(has_broker)
-            }
-            FaultEffect::Admin(OperatorCommand::SetMinIsr(topic, _)) => *topic < self.topics.len(),
+            FaultEffect::Brokers(_, LagTimeout(follower)) => has_broker(follower),
+            FaultEffect::Admin(Reassign(moves)) => moves.targets.values().flatten().all(has_broker),
+            FaultEffect::Admin(SetMinIsr(topic, _)) => *topic < self.topics.len(),
             FaultEffect::Mirror { mirror, .. } => *mirror < self.lag.mirrors.len(),
             FaultEffect::ShareWrites { group, .. } => *group < self.lag.share_groups.len(),
-            _ => true,
+            FaultEffect::Brokers(_, Pause(_) | Stop(..) | DiskDelay { .. } | Limit { .. })
+            | FaultEffect::Brokers(_, MetadataDelay(_) | FetcherStall(..) | Throttle(_))
+            | FaultEffect::Brokers(_, DeleteCheckpoints | MetadataRefresh)
+            | FaultEffect::Brokers(_, SessionExpiry | Heartbeat)
+            | FaultEffect::Admin(PreferLeader(..) | Elect(..) | CancelReassignment(_))
+            | FaultEffect::Restarts(..)
+            | FaultEffect::Links { .. }
+            | FaultEffect::Hold { .. }
+            | FaultEffect::Controller(..)
+            | FaultEffect::Partition(..) => true,
         };
 
         has_partitions && has_brokers && has_others
@@ -210,42 +218,5 @@ impl ClusterSpec {
             spec.storage.records > 0 && is_too_large(spec.storage.record_bytes)
         });
         gets_large_records || has_large_records
-    }
-}
-
-/// Returns the key of a value that is 0 or empty, and must not be.
-fn zero_key(effect: &FaultEffect) -> Option<&'static str> {
-    use {BrokerFault::*, FaultEffect::*};
-    match effect {
-        Links { .. }
-        | Hold { .. }
-        | Controller(..)
-        | ShareWrites { .. }
-        | Brokers(_, Pause(_) | DiskDelay { .. } | Limit { .. } | MetadataDelay(_))
-            if effect.length().is_zero() =>
-        {
-            Some("for")
-        }
-        Links {
-            how: Impairment::Delay(extra) | Impairment::Jitter(extra),
-            ..
-        }
-        | Brokers(_, DiskDelay { extra, .. })
-            if extra.is_zero() =>
-        {
-            Some("extra")
-        }
-        Links {
-            links: LinkSet::Between { from, .. },
-            ..
-        } if from.is_empty() => Some("from"),
-        Brokers(_, Throttle(rates)) if rates.is_empty() => Some("rates"),
-        Admin(OperatorCommand::SetMinIsr(_, 0)) => Some("min.insync.replicas"),
-        Admin(OperatorCommand::Reassign(moves))
-            if moves.concurrency == Some(0) && !moves.targets.is_empty() =>
-        {
-            Some("concurrency")
-        }
-        _ => None,
     }
 }

@@ -7,8 +7,6 @@
 //! adds the consumers, connects the nodes and schedules their first events.
 
 use super::addresses::Addresses;
-use super::fault::Fault;
-use super::flush::Flushes;
 use super::quorum::Quorum;
 use super::route::context;
 use super::{Cluster, view};
@@ -17,6 +15,7 @@ use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::environment::Environment;
 use crate::event::{Evidence, NoObserver, Observer, RecordEvent};
+use crate::faults::Faults;
 use crate::hardware::machine::Machine;
 use crate::hardware::network::{Network, Peer};
 use crate::hardware::scheduled::{NodeId, Scheduled};
@@ -104,6 +103,7 @@ impl Cluster {
             .collect();
         let environment = create_environment(spec, &config, network, &brokers, &streams);
 
+        let faults = Faults::new(spec, &brokers, &streams);
         let mut cluster = Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),
@@ -116,18 +116,9 @@ impl Cluster {
             brokers,
             producers,
             consumers: Vec::new(),
-            operators: Default::default(),
-            stalls: Vec::new(),
             may_defer: false,
-            last_fault: None,
-            never_restarted: Default::default(),
-            flushes: None,
             is_settling: false,
-            faults: spec
-                .faults
-                .iter()
-                .map(|fault| Fault::new(fault, &streams))
-                .collect(),
+            faults,
             environment,
         };
         cluster.start(spec, &streams);
@@ -143,9 +134,6 @@ impl Cluster {
         self.start_share_groups(spec, streams);
         self.keep_batch_sizes();
         self.set_throttles();
-        self.flushes = spec
-            .has_relevant_flushes()
-            .then(|| Flushes::new(spec, &self.brokers, streams));
 
         self.start_brokers(spec, streams);
         self.start_producers(spec, streams);
@@ -304,9 +292,7 @@ impl Cluster {
         for (broker, machine) in (0..).map(BrokerIndex).zip(&self.environment.machines) {
             scheduler.schedule(machine.next_check, Scheduled::IsrCheck(broker));
         }
-        for (index, fault) in (0..).zip(&self.faults) {
-            fault.schedule(index, scheduler);
-        }
+        self.faults.schedule(scheduler);
     }
 
     fn start_mirrors(&mut self, spec: &ClusterSpec) {
@@ -405,7 +391,7 @@ impl Cluster {
             .brokers
             .iter()
             .any(|broker| broker.fetch_arrivals.is_some());
-        if has_scripted_fetches && !self.faults.is_empty() {
+        if has_scripted_fetches && !self.spec.faults.is_empty() {
             observer.emit(SimTime::ZERO, Evidence::DisturbanceBegan);
         }
     }

@@ -54,7 +54,7 @@ impl Cluster {
                 return (reason, now);
             }
 
-            let has_recovered = self.are_faults_over(now)
+            let has_recovered = self.faults.are_over(now)
                 && checker.is_calm(now - CALM_TIME..now)
                 && self.keeps_up(now)
                 && self.has_consumed(&committed, now);
@@ -84,15 +84,6 @@ impl Cluster {
                 .invariants
                 .iter()
                 .any(|invariant| invariant.needs_whole_duration())
-    }
-
-    /// Whether no fault or step of an operation is still to come.
-    fn are_faults_over(&self, now: SimTime) -> bool {
-        !self.faults.iter().any(|fault| fault.can_start_after(now))
-            && !self
-                .operators
-                .values()
-                .any(|operator| operator.is_unfinished())
     }
 
     /// Whether no broker is on its way to being fenced, and no follower on its way out of an ISR.

@@ -18,14 +18,11 @@
 //! - A *sample* reports the state of the partitions or the hardware, at a fixed interval.
 //! - An *invariant* is a condition that the user has written, and that the monitor checks.
 
-mod actions;
 mod addresses;
 mod build;
-mod fault;
-mod flush;
+mod controls;
 mod lag;
 mod load;
-mod operator;
 mod quorum;
 mod route;
 mod sample;
@@ -34,11 +31,7 @@ mod stop;
 mod throttle;
 mod totals;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use self::addresses::Addresses;
-use self::fault::{Fault, Stall};
-use self::operator::Operator;
 use self::quorum::Quorum;
 pub use self::sample::RunOptions;
 use self::sample::SampleTimes;
@@ -48,10 +41,10 @@ use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimTime;
 use crate::environment::Environment;
 use crate::event::Observer;
+use crate::faults::Faults;
 use crate::hardware::network::HoldOutcome;
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::ClusterSpec;
-use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::{Arena, Broker, Config, Consumer, ControllerNode};
 
 /// The number of events and partition samples between two checks for cancellation and overload.
@@ -77,19 +70,10 @@ pub(crate) struct Cluster {
     /// The tasks of all mirrors. Each drives one of the consumers and one of the producers.
     mirrors: Vec<MirrorTask>,
     share_groups: Vec<ShareGroup>,
-    faults: Vec<Fault>,
-    /// Operations of several steps, such as rolling restarts, by the index of their faults.
-    operators: BTreeMap<u32, Operator>,
-    /// The replicas that a `fetcher-stall` without an end still stops.
-    stalls: Vec<Stall>,
+    /// The injected faults and operations. They reach the other fields only through [`controls`].
+    faults: Faults,
     /// Whether a pause may defer events. A pause sets it, and `refresh_may_defer` clears it at a later ISR check.
     may_defer: bool,
-    /// When the latest fault or step of an operation began.
-    last_fault: Option<SimTime>,
-    /// The brokers whose latest stop by a fault has no restart.
-    never_restarted: BTreeSet<BrokerIndex>,
-    /// The flushes that the topics' settings demand; `None` if they cannot matter in this run.
-    flushes: Option<flush::Flushes>,
     /// Whether the load has ended, so that the run only waits for its result.
     is_settling: bool,
     /// The scheduler, the network, the machines and the monitor.
@@ -217,21 +201,16 @@ impl Cluster {
             }
             Scheduled::FaultStarts(fault) => {
                 self.environment.monitor.expect_backlog_peak();
-                self.start_fault(fault, observer);
+                self.injector(observer).start_fault(fault);
             }
             Scheduled::FaultEnds(fault) => {
                 self.environment.monitor.expect_backlog_peak();
-                self.on_scheduled_end(fault, observer);
+                self.injector(observer).on_scheduled_end(fault);
             }
-            Scheduled::OperatorStep(fault) => {
-                let has_sent_last_command = self.operate(fault, observer);
-                if has_sent_last_command {
-                    self.end_fault(fault, observer);
-                }
-            }
+            Scheduled::OperatorStep(fault) => self.injector(observer).on_operator_step(fault),
             Scheduled::CheckQuorum => self.check_quorum(observer),
-            Scheduled::AwaitMessage(fault) => self.await_message(fault),
-            Scheduled::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
+            Scheduled::AwaitMessage(fault) => self.injector(observer).await_message(fault),
+            Scheduled::Flush(fault) => self.faults.flush(fault, &self.brokers),
             Scheduled::MirrorStep(task) => self.mirror(task as usize, observer, MirrorTask::step),
             Scheduled::Share(group, event) => {
                 let group = usize::from(group);
@@ -259,10 +238,12 @@ impl Cluster {
         self.measure_lags();
 
         if self.environment.monitor.tracker().has_triggers() {
-            self.fire_triggers();
+            self.faults
+                .fire_triggers(&self.spec, &self.config, &mut self.environment);
         }
-        if !self.stalls.is_empty() {
-            self.end_cleared_stalls(observer);
+        if self.faults.has_stalls() {
+            self.faults
+                .end_cleared_stalls(&self.brokers, self.now(), observer);
         }
     }
 

@@ -164,19 +164,6 @@ impl Cluster {
         }
     }
 
-    /// Replaces the dedicated voters on one side of a cut with the controller, if that side has the majority.
-    /// A minority with no other nodes on its side keeps its names.
-    pub(super) fn with_controller(&self, mut side: Vec<Node>) -> Vec<Node> {
-        if self.spec.quorum.has_majority(|_, node| side.contains(node)) {
-            side.push(Node::Controller);
-        }
-        let is_voter = |node: &Node| matches!(node, Node::Voter(_));
-        if !side.iter().all(is_voter) {
-            side.retain(|node| !is_voter(node));
-        }
-        side
-    }
-
     /// Stops or pauses the dedicated voters in the rack of a fault. They start as fast as its first broker.
     /// Returns whether it stopped or paused any.
     pub(super) fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool {

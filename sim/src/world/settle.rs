@@ -127,10 +127,8 @@ impl Cluster {
         changes: LateChanges,
         slow_reader: Option<CutShort>,
     ) -> Vec<CutShort> {
-        self.operators
-            .values()
-            .filter(|operator| operator.is_unfinished())
-            .map(|operator| CutShort::Operation(operator.summary.name.clone()))
+        self.faults
+            .unfinished_operations()
             .chain(changes.first.into_values())
             .chain(self.unsettled())
             .chain(slow_reader)
@@ -139,19 +137,12 @@ impl Cluster {
 
     /// Returns the faults whose first occurrence outlasts the load. The metrics show only a part of their cost.
     pub(crate) fn unfinished_faults(&self) -> impl Iterator<Item = CutShort> {
-        self.faults.iter().filter_map(|fault| {
-            let end = fault.first_end?;
-            (end > self.spec.end_of_load()).then(|| CutShort::Fault(fault.spec.name.clone(), end))
-        })
+        self.faults.outlasting(self.spec.end_of_load())
     }
 
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
-        let is_operating = self
-            .operators
-            .values()
-            .any(|operator| operator.has_next_poll);
-        let waits_for_node = is_operating
+        let waits_for_node = self.faults.is_operating()
             || self.quorum.lacks_majority()
             || self.addresses.delays_isr_change()
             || self.stopping_broker().is_some()
@@ -177,10 +168,7 @@ impl Cluster {
 
     /// Returns the controller's leader of a partition, if that replica has taken over.
     pub(super) fn acting_leader(&self, partition: PartitionIndex) -> Option<Host> {
-        let leader = self.controller.state().partition(partition)?.leader?;
-        let host = self.host_on(leader, partition)?;
-        let replica = self.brokers[leader].replica(host.replica);
-        replica.state().is_leading().then_some(host)
+        view!(self).acting_leader(&self.controller, partition)
     }
 
     /// Returns the partitions whose final replicas or final log are not known yet.
@@ -208,14 +196,15 @@ impl Cluster {
             .map(BrokerIndex)
             .filter(|&broker| self.brokers[broker].is_running())
             .filter(|&broker| !self.brokers[broker].is_serving() || elected == Some(broker))
-            .any(|broker| self.host_on(broker, partition).is_some())
+            .any(|broker| view!(self).host_on(broker, partition).is_some())
     }
 
     /// Returns the time of the earliest contact that shows that a node is not silent. The node
     /// normally makes contact once per `period`.
     fn contact_needed_from(&self, period: SimDuration, end_of_load: SimTime) -> SimTime {
         // A message that was in flight when the last fault began proves nothing.
-        let after_fault = self.last_fault.map_or(SimTime::ZERO, |at| at + period);
+        let last_fault = self.faults.last_fault();
+        let after_fault = last_fault.map_or(SimTime::ZERO, |at| at + period);
         after_fault.max(end_of_load - period * SILENT_PERIODS)
     }
 

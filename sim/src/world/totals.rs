@@ -3,13 +3,10 @@
 //! The monitor has counted most of them. This file adds those of clients, faults and hardware. The *history*,
 //! which says what became of each record, comes from the history checker instead.
 
-use super::operator::Operator;
 use super::{Cluster, view};
 use crate::engine::SimTime;
 use crate::event::Observer;
 use crate::monitor::{ClusterState, Reporter};
-use crate::spec::FaultEffect;
-use crate::spec::OperatorCommand::CancelReassignment;
 use crate::summary::{DownForGood, RunSummary};
 use isrlab_protocol::controller::kraft::PartitionState;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -21,12 +18,7 @@ macro_rules! cluster_state {
             spec: &$cluster.spec,
             view: *view!($cluster),
             records: &$cluster.arena.records,
-            pending_moves: $cluster
-                .operators
-                .values()
-                .flat_map(Operator::pending_moves)
-                .map(|(partition, target)| (*partition, target.as_slice()))
-                .collect(),
+            pending_moves: $cluster.faults.pending_moves().collect(),
         }
     };
 }
@@ -59,10 +51,11 @@ impl Cluster {
             group.add_counts(&mut summary.lag);
         }
 
-        summary.last_fault = self.last_fault;
+        self.faults.add_totals(&mut summary, view!(self));
         summary.has_lost_metadata = self.quorum.has_lost_metadata;
         summary.brokers_down_for_good = self
-            .never_restarted
+            .faults
+            .never_restarted()
             .iter()
             .filter(|&&broker| !self.brokers[broker].is_running())
             .map(|&broker| self.down_for_good(broker, |_| true))
@@ -70,7 +63,8 @@ impl Cluster {
         let (not_back, starting): (Vec<_>, Vec<_>) = (0..self.brokers.len() as u16)
             .map(BrokerIndex)
             .filter(|broker| {
-                !self.brokers[*broker].is_serving() && !self.never_restarted.contains(broker)
+                !self.brokers[*broker].is_serving()
+                    && !self.faults.never_restarted().contains(broker)
             })
             .partition(|&broker| self.has_failed_to_start(broker));
         summary.has_pending_start = !starting.is_empty();
@@ -85,37 +79,7 @@ impl Cluster {
         summary.throttled = self.throttle_usages();
         summary.exercised.has_throttle = self.spec.has_throttle();
 
-        let applied = self.faults.iter().filter(|fault| fault.applied > 0);
-        let effects = || applied.clone().map(|fault| &fault.spec.effect);
-        summary.exercised.has_reassigned = effects().any(|effect| effect.reassignment().is_some());
-        summary.exercised.has_cancelled_reassignment =
-            effects().any(|effect| matches!(effect, FaultEffect::Admin(CancelReassignment(_))));
-
         summary.resources = self.environment.network.usage(now);
-        summary.operations = self
-            .operators
-            .values()
-            .map(|operator| operator.summary.clone())
-            .collect();
-        summary.exercised.faults = self
-            .faults
-            .iter()
-            .map(|fault| {
-                let late = self.environment.network.late_occurrences(&fault.spec.name);
-                let after_restart = self.occurrences_after_restart(fault);
-                (
-                    fault.spec.name.clone(),
-                    fault.applied + late + after_restart,
-                )
-            })
-            .collect();
-        summary.exercised.idle_faults = self
-            .faults
-            .iter()
-            .zip(&summary.exercised.faults)
-            .filter(|(_, (_, count))| *count == 0)
-            .map(|(fault, (name, _))| (name.clone(), fault.why_idle()))
-            .collect();
         summary
     }
 
@@ -160,7 +124,7 @@ impl Cluster {
             let has_broken_replica = state
                 .replicas
                 .iter()
-                .filter_map(|&broker| self.host_on(broker, partition))
+                .filter_map(|&broker| view!(self).host_on(broker, partition))
                 .any(|host| {
                     let broker = &self.brokers[host.broker];
                     !broker.is_running() || broker.replica(host.replica).has_failed()

@@ -3,11 +3,12 @@
 //! An operation acts until it has finished, and a stopped broker until it has restarted. Any other fault acts for its
 //! length, or until the end of the load if it has none.
 
-use super::Cluster;
+use super::world::State;
+use super::{Injector, World};
 use crate::monitor::{Action, ActionTarget, Awaited};
 use crate::spec::{
-    BrokerFault, FaultEffect, FaultSpec, ManualElection, OperatorCommand, PartitionAction,
-    Reassignment, Stop,
+    self, BrokerFault, FaultEffect, FaultSpec, ManualElection, OperatorCommand, PartitionAction,
+    Reassignment,
 };
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 
@@ -25,7 +26,7 @@ pub(super) struct Applied<'a> {
     pub has_truncated: bool,
 }
 
-impl Cluster {
+impl<W: World> Injector<W> {
     /// Starts the actions of a fault that has had an effect, or that can have one when a broker restarts.
     pub(super) fn begin_actions(&mut self, applied: &Applied<'_>) {
         let now = self.now();
@@ -35,7 +36,7 @@ impl Cluster {
             fault: applied.fault,
             target: ActionTarget::Controller,
             until: if length.is_zero() {
-                self.spec.end_of_load()
+                self.spec().end_of_load()
             } else {
                 now + length
             },
@@ -43,20 +44,22 @@ impl Cluster {
             handles_stored: false,
         };
 
-        let mut actions = self.actions_of(applied, &timed);
-        let mut voters = self.spec.quorum.voters.iter();
+        let mut actions = self.state().actions_of(applied, &timed);
+        let mut voters = self.spec().quorum.voters.iter();
         if voters.any(|voter| voter.faults.contains(&applied.spec.name)) {
             actions.push(timed);
         }
 
         for action in actions {
-            self.environment.monitor.begin_action(action, now);
+            self.environment().monitor.begin_action(action, now);
         }
     }
+}
 
+impl State<'_> {
     /// Returns the actions of an occurrence. `timed` acts on the controller for the length of the fault.
     fn actions_of(&self, applied: &Applied<'_>, timed: &Action) -> Vec<Action> {
-        use OperatorCommand::*;
+        use {BrokerFault::*, OperatorCommand::*};
         let on = |target| Action {
             target,
             ..timed.clone()
@@ -75,8 +78,8 @@ impl Cluster {
         };
 
         match applied.spec.effect {
-            FaultEffect::Brokers(_, BrokerFault::Stop(how, _)) => {
-                let destroys = how == Stop::DiskLoss || applied.has_truncated;
+            FaultEffect::Brokers(_, Stop(how, _)) => {
+                let destroys = how == spec::Stop::DiskLoss || applied.has_truncated;
                 // A power loss can destroy records on a broker that has crashed before.
                 let brokers = if applied.has_truncated && applied.stopped.is_empty() {
                     applied.brokers
@@ -86,13 +89,11 @@ impl Cluster {
                 let stop = |&broker| self.stop_action(applied.fault, broker, destroys);
                 brokers.iter().map(stop).collect()
             }
-            FaultEffect::Brokers(_, BrokerFault::Pause(_)) => {
-                on_brokers(ActionTarget::PausedBroker)
-            }
+            FaultEffect::Brokers(_, Pause(_)) => on_brokers(ActionTarget::PausedBroker),
             // The operator begins an action when it reaches a broker.
             FaultEffect::Restarts(..) => Vec::new(),
 
-            FaultEffect::Brokers(_, BrokerFault::FetcherStall(partition, _))
+            FaultEffect::Brokers(_, FetcherStall(partition, _))
             | FaultEffect::Admin(PreferLeader(partition, _) | CancelReassignment(partition)) => {
                 vec![on_partitions(&[partition])]
             }
@@ -112,13 +113,23 @@ impl Cluster {
 
             FaultEffect::Controller(..) => vec![timed.clone()],
             FaultEffect::Hold { broker: None, .. } => {
-                let network = &self.environment.network;
+                let network = self.view.network;
                 let broker = network.broker_of_held(applied.fault as u32);
                 Vec::from_iter(broker.map(|broker| on(ActionTarget::RunningBroker(broker))))
             }
-            FaultEffect::Brokers(..) | FaultEffect::Hold { .. } => {
-                on_brokers(ActionTarget::RunningBroker)
-            }
+            FaultEffect::Brokers(
+                _,
+                DiskDelay { .. }
+                | Limit { .. }
+                | MetadataDelay(_)
+                | Throttle(_)
+                | LagTimeout(_)
+                | DeleteCheckpoints
+                | MetadataRefresh
+                | SessionExpiry
+                | Heartbeat,
+            )
+            | FaultEffect::Hold { .. } => on_brokers(ActionTarget::RunningBroker),
             FaultEffect::Links { ref links, .. } => vec![on(ActionTarget::Links(links.clone()))],
             FaultEffect::Mirror { mirror, .. } => vec![on(ActionTarget::Mirror(mirror))],
             FaultEffect::ShareWrites { group, .. } => vec![on(ActionTarget::ShareGroup(group))],
@@ -130,7 +141,7 @@ impl Cluster {
         Action {
             fault,
             target: ActionTarget::StoppedBroker(broker),
-            until: self.now(),
+            until: self.now,
             awaits: Some(Awaited::Restart),
             handles_stored: destroys,
         }
@@ -158,7 +169,7 @@ impl Cluster {
 
         // A small partition moves within milliseconds, but clients find its new leader only with their next records.
         let during_moves = Action {
-            until: self.now() + self.spec.outage_threshold,
+            until: self.now + self.spec.outage_threshold,
             awaits: Some(match moves.concurrency {
                 Some(_) => Awaited::Operator,
                 None => Awaited::Moves(partitions.clone()),

@@ -7,7 +7,7 @@
 //!
 //! # Life cycle
 //!
-//! [`Cluster::begin_operation`] creates an [`Operator`]. Each call of [`Cluster::operate`] then takes the steps that
+//! [`Injector::begin_operation`] creates an [`Operator`]. Each call of [`Injector::operate`] then takes the steps that
 //! are due, and schedules the next call. The fault ends with the last command, but the operation can go on.
 //!
 //! For example, a rolling restart that waits for full ISRs stops broker 1, starts it, and polls until the ISRs are
@@ -16,9 +16,10 @@
 
 use std::collections::VecDeque;
 
-use super::Cluster;
+use super::world::State;
+use super::{Injector, World};
 use crate::engine::SimDuration;
-use crate::event::{Evidence, Observer};
+use crate::event::Evidence;
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::{ManualElection, OperatorCommand, Reassignment, Restart, Wait};
 use crate::summary::{OperationSummary, StepUnit};
@@ -42,12 +43,12 @@ pub(super) struct Operator {
 
 impl Operator {
     /// Whether a step is under way, or has not begun.
-    pub(crate) fn is_unfinished(&self) -> bool {
+    pub(super) fn is_unfinished(&self) -> bool {
         self.has_next_poll || self.work.commands_left() > 0
     }
 
     /// Returns the moves that have not begun, with their new replicas.
-    pub(crate) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerIndex>)] {
+    pub(super) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerIndex>)] {
         match &self.work {
             Work::Restarts(_) => &[],
             Work::Moves(work) => &work.pending,
@@ -118,32 +119,27 @@ impl Work {
     }
 }
 
-impl Cluster {
+impl<W: World> Injector<W> {
     /// Sends the command of the fault with this index. Returns whether it had an effect.
-    pub(super) fn send_command(
-        &mut self,
-        index: u32,
-        command: &OperatorCommand,
-        observer: &mut dyn Observer,
-    ) -> bool {
+    pub(super) fn send_command(&mut self, index: u32, command: &OperatorCommand) -> bool {
         match *command {
             OperatorCommand::PreferLeader(target, id) => {
-                let partition = self.spec.partition_index(target);
-                let broker = self.spec.broker_index(id);
-                self.administer(IsrAuthor::PREFERRED_ELECTION, observer, |controller| {
+                let partition = self.spec().partition_index(target);
+                let broker = self.spec().broker_index(id);
+                self.administer(IsrAuthor::PREFERRED_ELECTION, |controller| {
                     controller.prefer_leader(partition, broker)
                 })
             }
             OperatorCommand::Elect(ref targets, how) => {
                 let partitions: Vec<PartitionIndex> = targets
                     .iter()
-                    .map(|&target| self.spec.partition_index(target))
+                    .map(|&target| self.spec().partition_index(target))
                     .collect();
                 let author = match how {
                     ManualElection::Preferred => IsrAuthor::PREFERRED_ELECTION,
                     ManualElection::Unclean => IsrAuthor::UNCLEAN_ELECTION,
                 };
-                self.administer(author, observer, |controller| {
+                self.administer(author, |controller| {
                     let mut has_elected = false;
                     for partition in partitions {
                         has_elected |= controller.elect_leader(partition, how).is_ok();
@@ -151,18 +147,17 @@ impl Cluster {
                     has_elected
                 })
             }
-            OperatorCommand::Reassign(ref moves) => self.reassign(index, moves, observer),
+            OperatorCommand::Reassign(ref moves) => self.reassign(index, moves),
             OperatorCommand::CancelReassignment(target) => {
-                let partition = self.spec.partition_index(target);
-                self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
+                let partition = self.spec().partition_index(target);
+                self.administer(IsrAuthor::REASSIGNMENT, |controller| {
                     controller.cancel_reassignment(partition).is_ok()
                 })
             }
             OperatorCommand::SetMinIsr(topic, value) => {
-                let partitions = self.spec.partitions_of(topic);
+                let partitions = self.spec().partitions_of(topic);
                 self.administer(
                     IsrAuthor::Controller(ControllerOperation::MinIsrChange),
-                    observer,
                     |controller| {
                         for partition in partitions.map(PartitionIndex) {
                             controller.set_min_insync_replicas(partition, value);
@@ -178,10 +173,10 @@ impl Cluster {
     fn administer(
         &mut self,
         author: IsrAuthor,
-        observer: &mut dyn Observer,
         command: impl FnOnce(&mut Controller) -> bool,
     ) -> bool {
-        self.controller(observer, |node, cx| node.administer(author, cx, command))
+        self.world
+            .controller(|node, cx| node.administer(author, cx, command))
     }
 
     /// Lets an operator restart the `brokers` in order, for the fault with this index.
@@ -198,38 +193,24 @@ impl Cluster {
         self.begin_operation(index, Work::Restarts(work), skipped);
     }
 
-    /// Whether every partition already has its target, and is not being moved.
-    pub(super) fn moves_nothing(&self, moves: &Reassignment) -> bool {
-        moves.targets.iter().all(|(&partition, ids)| {
-            let target = ids.iter().map(|&id| self.spec.broker_index(id));
-            let state = self
-                .controller
-                .state()
-                .partition(self.spec.partition_index(partition));
-            state.is_some_and(|state| {
-                !state.is_reassigning() && state.replicas.iter().copied().eq(target)
-            })
-        })
-    }
-
     /// Requests the moves, or leaves them to an operator. Returns false if the controller refuses one, or if every
     /// partition already has its target.
-    fn reassign(&mut self, index: u32, moves: &Reassignment, observer: &mut dyn Observer) -> bool {
+    fn reassign(&mut self, index: u32, moves: &Reassignment) -> bool {
         let pending: Vec<(_, Vec<_>)> = moves
             .targets
             .iter()
             .map(|(&target, ids)| {
-                let replicas = ids.iter().map(|&id| self.spec.broker_index(id));
-                (self.spec.partition_index(target), replicas.collect())
+                let replicas = ids.iter().map(|&id| self.spec().broker_index(id));
+                (self.spec().partition_index(target), replicas.collect())
             })
             .collect();
 
-        let moves_nothing = self.moves_nothing(moves);
+        let moves_nothing = self.state().moves_nothing(moves);
 
         // Without a limit, all moves begin now, and need no operator.
         let Some(concurrency) = moves.concurrency else {
             let is_accepted = pending.iter().all(|(partition, brokers)| {
-                self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
+                self.administer(IsrAuthor::REASSIGNMENT, |controller| {
                     controller.reassign(*partition, brokers).is_ok()
                 })
             });
@@ -252,7 +233,7 @@ impl Cluster {
             Work::Moves(_) => StepUnit::Partition,
         };
         let summary = OperationSummary {
-            name: self.spec.faults[index as usize].name.clone(),
+            name: self.spec().faults[index as usize].name.clone(),
             unit,
             steps: work.commands_left(),
             steps_completed: 0,
@@ -261,7 +242,7 @@ impl Cluster {
             finished: None,
         };
 
-        self.operators.insert(
+        self.faults().operators.insert(
             index,
             Operator {
                 summary,
@@ -272,11 +253,21 @@ impl Cluster {
         );
     }
 
+    /// Handles a poll of the operator of the fault with this index, and ends that fault after the last command.
+    #[cold]
+    pub(crate) fn on_operator_step(&mut self, index: u32) {
+        let has_sent_last_command = self.operate(index);
+        if has_sent_last_command {
+            self.end_fault(index);
+        }
+    }
+
     /// Takes the steps that are due, and schedules the next poll. Returns true once: when the
     /// operator has run its last command, which ends the fault.
-    pub(super) fn operate(&mut self, index: u32, observer: &mut dyn Observer) -> bool {
+    pub(super) fn operate(&mut self, index: u32) -> bool {
         // The steps borrow the whole cluster, so the operator leaves it meanwhile.
         let mut operator = self
+            .faults()
             .operators
             .remove(&index)
             .expect("the operation has begun");
@@ -290,23 +281,23 @@ impl Cluster {
         let commands_before = work.commands_left();
         let completed = &mut summary.steps_completed;
         let delay = match work {
-            Work::Restarts(work) => self.restart_brokers(work, completed, observer),
-            Work::Moves(work) => self.move_partitions(work, completed, observer),
+            Work::Restarts(work) => self.restart_brokers(work, completed),
+            Work::Moves(work) => self.move_partitions(work, completed),
         };
         let commands_left = work.commands_left();
         let has_sent_command = commands_left < commands_before;
         if has_sent_command {
-            self.environment.monitor.request_scan();
+            self.environment().monitor.request_scan();
         }
-        self.propagate(observer);
+        self.world.propagate();
 
         let now = self.now();
         *has_next_poll = delay.is_some();
         if let Some(delay) = delay {
-            let scheduler = &mut self.environment.scheduler;
+            let scheduler = &mut self.environment().scheduler;
             scheduler.schedule(now + delay, Scheduled::OperatorStep(index));
         } else {
-            self.environment
+            self.environment()
                 .monitor
                 .on_operation_finished(index as usize);
         }
@@ -316,14 +307,14 @@ impl Cluster {
         let will_wait = commands_left > 0 && work.waits_for_cluster();
         if *is_command_waiting && (!will_wait || has_sent_command) {
             *is_command_waiting = false;
-            observer.emit(now, Evidence::DisturbanceBegan);
+            self.emit(Evidence::DisturbanceBegan);
         }
         if will_wait && !*is_command_waiting {
             *is_command_waiting = true;
-            observer.emit(now, Evidence::DisturbanceEnded);
+            self.emit(Evidence::DisturbanceEnded);
         }
 
-        self.operators.insert(index, operator);
+        self.faults().operators.insert(index, operator);
         commands_before > 0 && commands_left == 0
     }
 
@@ -334,13 +325,12 @@ impl Cluster {
         &mut self,
         work: &mut Restarts,
         completed: &mut usize,
-        observer: &mut dyn Observer,
     ) -> Option<SimDuration> {
         loop {
             let index = *work.brokers.front()?;
             match (work.phase, work.spec.wait) {
                 (Phase::Stopping, _) => {
-                    let is_down = self.stop_broker(index, work, observer);
+                    let is_down = self.stop_broker(index, work);
                     if !is_down {
                         return Some(POLL_INTERVAL);
                     }
@@ -349,7 +339,7 @@ impl Cluster {
                 }
 
                 (Phase::Down, wait) => {
-                    self.broker(index, observer, Broker::start);
+                    self.world.broker(index, Broker::start);
                     work.phase = Phase::Started;
                     let has_next_broker = work.brokers.len() > 1;
                     if has_next_broker && let Wait::Fixed(wait) = wait {
@@ -359,10 +349,10 @@ impl Cluster {
 
                 (Phase::Started, wait) => {
                     if matches!(wait, Wait::FullIsr) {
-                        if !self.brokers[index].is_serving() {
+                        if !self.state().view.broker(index).is_serving() {
                             return Some(POLL_INTERVAL);
                         }
-                        let unhealthy = self.find_unhealthy(work.last_unhealthy);
+                        let unhealthy = self.state().find_unhealthy(work.last_unhealthy);
                         work.last_unhealthy = unhealthy.unwrap_or(0);
                         if unhealthy.is_some() {
                             return Some(POLL_INTERVAL);
@@ -373,7 +363,7 @@ impl Cluster {
                     work.phase = Phase::Stopping;
                     *completed += 1;
                     // No restart begins after the end of the load.
-                    if self.is_settling {
+                    if self.state().is_settling {
                         return None;
                     }
                 }
@@ -382,14 +372,9 @@ impl Cluster {
     }
 
     /// Tells a broker to stop, unless it is stopping already. Returns whether it has no process.
-    fn stop_broker(
-        &mut self,
-        index: BrokerIndex,
-        work: &mut Restarts,
-        observer: &mut dyn Observer,
-    ) -> bool {
+    fn stop_broker(&mut self, index: BrokerIndex, work: &mut Restarts) -> bool {
         let spec = &work.spec;
-        let begins = self.broker(index, observer, |broker, cx| {
+        let begins = self.world.broker(index, |broker, cx| {
             if spec.crashes {
                 broker.crash(Disk::Kept, None, cx)
             } else {
@@ -398,24 +383,79 @@ impl Cluster {
         });
 
         if begins {
-            self.last_fault = Some(self.now());
-            let broker = self.spec.brokers[index].id;
-            observer.emit(self.now(), Evidence::StoppedByFault { broker });
-            self.end_killed_pauses(&[index], observer);
+            self.faults().last_fault = Some(self.now());
+            let broker = self.spec().brokers[index].id;
+            self.emit(Evidence::StoppedByFault { broker });
+            self.end_killed_pauses(&[index]);
         }
         if begins && !spec.crashes {
-            work.shutdown_time = self.environment.machines[index].draw(DelayKind::Shutdown);
+            work.shutdown_time = self.environment().machines[index].draw(DelayKind::Shutdown);
         }
 
-        let is_down = !self.brokers[index].is_running();
+        let is_down = !self.state().view.broker(index).is_running();
         if is_down && spec.replaces_disk {
-            self.broker(index, observer, Broker::replace_disk);
+            self.world.broker(index, Broker::replace_disk);
         }
         if begins || (is_down && spec.replaces_disk) {
-            let action = self.stop_action(work.fault, index, spec.replaces_disk);
-            self.environment.monitor.begin_action(action, self.now());
+            let action = self
+                .state()
+                .stop_action(work.fault, index, spec.replaces_disk);
+            let now = self.now();
+            self.environment().monitor.begin_action(action, now);
         }
         is_down
+    }
+
+    /// Counts the finished moves in `completed`, and requests as many new ones as the concurrency allows.
+    ///
+    /// Returns the time until the next poll; `None` if nothing is left to wait for. A move that the
+    /// controller refuses is tried again. One that another fault cancels does not complete.
+    fn move_partitions(&mut self, work: &mut Moves, completed: &mut usize) -> Option<SimDuration> {
+        work.moving.retain(|(partition, target)| {
+            let state = self.state().controller.state().partition(*partition);
+            let Some(state) = state.filter(|state| !state.is_reassigning()) else {
+                return true;
+            };
+            let has_target = state.replicas.len() == target.len()
+                && target.iter().all(|broker| state.replicas.contains(broker));
+            if has_target {
+                *completed += 1;
+            }
+            false
+        });
+
+        // No move begins after the end of the load.
+        if self.state().is_settling {
+            return (!work.moving.is_empty()).then_some(POLL_INTERVAL);
+        }
+
+        let count = (work.concurrency - work.moving.len()).min(work.pending.len());
+        if count > 0 {
+            self.administer(IsrAuthor::REASSIGNMENT, |controller| {
+                let accepted = work.pending.extract_if(..count, |(partition, target)| {
+                    controller.reassign(*partition, target).is_ok()
+                });
+                work.moving.extend(accepted);
+                true
+            });
+        }
+        (work.pending.len() + work.moving.len() > 0).then_some(POLL_INTERVAL)
+    }
+}
+
+impl State<'_> {
+    /// Whether every partition already has its target, and is not being moved.
+    pub(super) fn moves_nothing(&self, moves: &Reassignment) -> bool {
+        moves.targets.iter().all(|(&partition, ids)| {
+            let target = ids.iter().map(|&id| self.spec.broker_index(id));
+            let state = self
+                .controller
+                .state()
+                .partition(self.spec.partition_index(partition));
+            state.is_some_and(|state| {
+                !state.is_reassigning() && state.replicas.iter().copied().eq(target)
+            })
+        })
     }
 
     /// Returns a partition that is offline or under-replicated. The search begins at `start`, and wraps around.
@@ -430,48 +470,7 @@ impl Cluster {
             })
         };
 
-        let count = self.config.partitions.len() as u32;
+        let count = self.view.config.partitions.len() as u32;
         (start..count).chain(0..start).find(is_unhealthy)
-    }
-
-    /// Counts the finished moves in `completed`, and requests as many new ones as the concurrency allows.
-    ///
-    /// Returns the time until the next poll; `None` if nothing is left to wait for. A move that the
-    /// controller refuses is tried again. One that another fault cancels does not complete.
-    fn move_partitions(
-        &mut self,
-        work: &mut Moves,
-        completed: &mut usize,
-        observer: &mut dyn Observer,
-    ) -> Option<SimDuration> {
-        work.moving.retain(|(partition, target)| {
-            let state = self.controller.state().partition(*partition);
-            let Some(state) = state.filter(|state| !state.is_reassigning()) else {
-                return true;
-            };
-            let has_target = state.replicas.len() == target.len()
-                && target.iter().all(|broker| state.replicas.contains(broker));
-            if has_target {
-                *completed += 1;
-            }
-            false
-        });
-
-        // No move begins after the end of the load.
-        if self.is_settling {
-            return (!work.moving.is_empty()).then_some(POLL_INTERVAL);
-        }
-
-        let count = (work.concurrency - work.moving.len()).min(work.pending.len());
-        if count > 0 {
-            self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
-                let accepted = work.pending.extract_if(..count, |(partition, target)| {
-                    controller.reassign(*partition, target).is_ok()
-                });
-                work.moving.extend(accepted);
-                true
-            });
-        }
-        (work.pending.len() + work.moving.len() > 0).then_some(POLL_INTERVAL)
     }
 }
