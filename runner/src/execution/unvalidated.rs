@@ -180,3 +180,51 @@ fn has_fast_card(spec: &ClusterSpec, faults: &[&FaultSpec], id: i32) -> bool {
         .chain(fault_limits)
         .any(|limit| limit > Some(CARD_MAX))
 }
+
+#[cfg(test)]
+mod tests {
+    use isrlab_scenarios::file::FaultKind;
+
+    use super::part_of_fault;
+    use crate::fuzz::{Corpus, Generator, random_cluster};
+
+    /// Whether the fuzzer's first fault of this kind uses an untested part.
+    fn is_unvalidated(kind: FaultKind) -> bool {
+        let profile = "kafka-4.4".parse().unwrap();
+        let keys = [
+            ("fuzz.safe", "false".to_owned()),
+            ("fuzz.kinds", kind.name()),
+        ];
+        let keys = keys.map(|(key, value)| (key.to_owned(), value));
+        let base = random_cluster().with_overrides(&keys).unwrap();
+        let generator = Generator::new(&base, &profile);
+
+        let first = (0..20).find_map(|seed| {
+            let scenario = generator.scenario(seed, &Corpus::default()).ok()?;
+            let spec = scenario.cluster_spec(&profile).ok()?;
+            let tables = &scenario.file().faults;
+            let index = tables.iter().position(|table| table.kind == kind)?;
+            Some(part_of_fault(&spec, &spec.faults[index].effect, None))
+        });
+        first.flatten().is_some()
+    }
+
+    #[test]
+    fn the_limits_name_each_unvalidated_kind_of_fault() {
+        let page = include_str!("../../../docs/reference/limits.md");
+        let mut sections = page.split("\n## ");
+        let section = sections.find(|text| text.starts_with("What is not validated"));
+        let section = section.unwrap();
+        assert!(is_unvalidated(FaultKind::PowerLoss));
+
+        // The page describes the lengths of pauses that are not validated.
+        for &kind in FaultKind::all()
+            .iter()
+            .filter(|&&kind| kind != FaultKind::Pause)
+        {
+            let name = format!("`{}`", kind.name());
+            let is_missing = !section.contains(&name) && is_unvalidated(kind);
+            assert!(!is_missing, "add {name} to docs/reference/limits.md");
+        }
+    }
+}

@@ -90,7 +90,7 @@ impl Kind {
 
 /// Whether a fault of this kind stops its brokers without a clean shutdown. The controller then distrusts their logs.
 pub(crate) fn stops_uncleanly(kind: FaultKind) -> bool {
-    kind == FaultKind::Crash || kind.loses_data()
+    kind.kills_brokers() || kind.loses_data()
 }
 
 /// The nodes that a fault hits, by their roles in one partition at the start of the run.

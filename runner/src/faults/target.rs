@@ -130,9 +130,7 @@ pub(crate) fn timed(
 /// Returns the shortest `restart.after` with which the brokers of a fault return. With ZooKeeper, a killed broker
 /// exits if it restarts within its old session. The run could then not test recovery.
 pub(crate) fn restart_after_min(fault: &Fault, spec: &ClusterSpec) -> SimDuration {
-    use FaultKind::{Crash, DiskLoss, PowerLoss};
-
-    if matches!(fault.kind, Crash | PowerLoss | DiskLoss) || fault.crash == Some(true) {
+    if fault.kind.kills_brokers() || fault.crash == Some(true) {
         spec.replication.restart_after_min(&spec.profile)
     } else {
         SimDuration::ZERO

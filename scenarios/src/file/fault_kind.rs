@@ -192,6 +192,22 @@ pub enum FaultKind {
     Heartbeat,
 }
 
+/// The groups of kinds that the loader, the fuzzer and `worst` treat specially.
+#[derive(PartialEq)]
+enum Class {
+    /// A broker shuts down, or the controller stops.
+    Stop,
+    /// A broker is killed, and keeps its records.
+    Kill,
+    /// A broker is killed, and loses records.
+    KillWithLoss,
+    /// An operator starts a broker again without its records.
+    Replacement,
+    /// The keys `client.broker`, `client.producer` and `server.broker` select the affected connections.
+    Connections,
+    Other,
+}
+
 /// The JSON Schema of [`FaultKind`]. Its `oneOf` has the keywords of each variant, in the order of their declaration.
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| schema_for!(FaultKind));
 
@@ -238,26 +254,64 @@ impl FaultKind {
         &SCHEMA.as_value()["oneOf"][self as usize][name]
     }
 
+    fn class(self) -> Class {
+        use FaultKind::*;
+        match self {
+            Shutdown | ControllerFailover => Class::Stop,
+            Crash => Class::Kill,
+            PowerLoss | DiskLoss => Class::KillWithLoss,
+            BrokerReplacement => Class::Replacement,
+            LinkStall | LinkDelay | LinkLoss => Class::Connections,
+            Pause
+            | SlowDisk
+            | SlowNetwork
+            | Partition
+            | LinkJitter
+            | MirrorRestart
+            | MirrorCrash
+            | ShareWriteFails
+            | ShareWriteResponseLost
+            | ShareWriteLate
+            | Election
+            | DeleteRecords
+            | OffloadRecords
+            | DeleteCheckpoints
+            | EmptyIsrChange
+            | MetadataDelay
+            | MetadataRefresh
+            | LagTimeout
+            | Reassignment
+            | RollingRestart
+            | CancelReassignment
+            | PreferredElection
+            | UncleanElection
+            | MinIsrChange
+            | Hold
+            | ThrottleChange
+            | FetcherStall
+            | SessionExpiry
+            | Heartbeat => Class::Other,
+        }
+    }
+
     /// Whether a broker loses records that it has written.
     pub fn loses_data(self) -> bool {
-        matches!(
-            self,
-            Self::DiskLoss | Self::PowerLoss | Self::BrokerReplacement
-        )
+        matches!(self.class(), Class::KillWithLoss | Class::Replacement)
     }
 
     /// Whether the fault stops a broker's process or the controller, other than as a step of an operation.
     pub fn stops_a_node(self) -> bool {
-        use FaultKind::*;
-        matches!(
-            self,
-            Crash | PowerLoss | DiskLoss | Shutdown | ControllerFailover
-        )
+        self.class() == Class::Stop || self.kills_brokers()
+    }
+
+    /// Whether the fault always ends the processes of its brokers without a controlled shutdown.
+    pub fn kills_brokers(self) -> bool {
+        matches!(self.class(), Class::Kill | Class::KillWithLoss)
     }
 
     /// Whether the fault affects the connections that its keys select.
     pub fn affects_links(self) -> bool {
-        matches!(self, Self::LinkStall | Self::LinkDelay | Self::LinkLoss)
+        self.class() == Class::Connections
     }
 
     /// Whether the fault affects a mirror, so that the cluster must have one.

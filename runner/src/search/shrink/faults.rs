@@ -233,7 +233,33 @@ fn plainer(fault: &Fault, brokers: &[i32]) -> Vec<Fault> {
                 .flat_map(|&id| isolations(fault, id, brokers))
                 .collect()
         }
-        _ => Vec::new(),
+        Pause
+        | Crash
+        | Shutdown
+        | ControllerFailover
+        | Partition
+        | MirrorRestart
+        | MirrorCrash
+        | ShareWriteFails
+        | ShareWriteResponseLost
+        | ShareWriteLate
+        | DeleteRecords
+        | OffloadRecords
+        | DeleteCheckpoints
+        | EmptyIsrChange
+        | MetadataRefresh
+        | LagTimeout
+        | Reassignment
+        | RollingRestart
+        | BrokerReplacement
+        | CancelReassignment
+        | PreferredElection
+        | UncleanElection
+        | MinIsrChange
+        | ThrottleChange
+        | FetcherStall
+        | SessionExpiry
+        | Heartbeat => Vec::new(),
     }
 }
 

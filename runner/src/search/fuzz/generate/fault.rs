@@ -194,7 +194,6 @@ impl FaultContext<'_> {
         let kind = fault.kind;
         let first_replicas = &topic.partitions[partition].replicas;
 
-        // Only the kinds with further keys need an arm.
         match kind {
             PowerLoss => {
                 fault.unflushed = Some(Duration::from_millis(random.magnitude(100, 30_000)))
@@ -213,7 +212,7 @@ impl FaultContext<'_> {
                 (fault.from, fault.to) = self.sides(id, &replicas, random);
                 fault.both_ways = random.maybe(2, &[false]);
             }
-            _ if kind.affects_links() => {
+            LinkStall | LinkDelay | LinkLoss => {
                 // The fault affects the connections of a client, those to the victim, or those that the victim opens.
                 match (random.between(0, 3), self.client(random)) {
                     (0, Some(producer)) => fault.client_producer = Some(producer),
@@ -222,10 +221,10 @@ impl FaultContext<'_> {
                 }
                 fault.one_in = (kind == LinkLoss).then(|| random.pick(&[2, 3, 10]));
             }
-            _ if kind.needs_mirror() => {
+            MirrorRestart | MirrorCrash => {
                 fault.mirror = Some(random.subset(&spec.lag.mirrors, 1).pop()?.name)
             }
-            _ if kind.needs_share_group() => {
+            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
                 fault.share_group = Some(random.subset(&spec.lag.share_groups, 1).pop()?.name)
             }
             Election => fault.leader = Some(random.pick(first_replicas)),
@@ -248,7 +247,11 @@ impl FaultContext<'_> {
                 fault.broker = random.maybe(2, &[broker]);
             }
             LagTimeout => fault.follower = Some(random.pick(&replicas)),
-            _ => {}
+            // `draw` has set all their keys.
+            Pause | Crash | DiskLoss | Shutdown | SlowDisk | DeleteRecords | OffloadRecords
+            | DeleteCheckpoints | EmptyIsrChange | MetadataDelay | MetadataRefresh
+            | CancelReassignment | PreferredElection | UncleanElection | SessionExpiry
+            | Heartbeat => {}
         }
         Some(())
     }
