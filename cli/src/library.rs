@@ -11,9 +11,10 @@ use isrlab_protocol::profile::{Defect, Profile};
 use isrlab_runner::ExitCode;
 use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{
-    FileKind, LibraryEntry, LoadError, OutsideFiles, RuleFile, Scenario, library, library_groups,
+    LibraryEntry, LoadError, OutsideFiles, RuleFile, Scenario, library, library_groups,
     rule_library,
 };
+use isrlab_settings::FileKind;
 use itertools::Itertools;
 use serde_json::{Value, json};
 

@@ -33,7 +33,7 @@ pub(crate) struct LogsArgs {
 
 /// Reads the logs, writes the files of `--out`, and prints the report.
 pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
-    isrlab_scenarios::FileKind::Log.check_any(&args.files)?;
+    isrlab_settings::FileKind::Log.check_any(&args.files)?;
     let logs = Logs::read(&args.files)?;
     let code = if logs.is_empty() {
         ExitCode::NothingRan

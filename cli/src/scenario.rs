@@ -9,6 +9,7 @@ use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
 use isrlab_runner::folder::{Manifest, typed_path};
 use isrlab_scenarios::file::ProfileName;
 use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, OutsideFiles, Scenario, key_value};
+use isrlab_settings::{FileKind, LOADERS};
 
 use crate::args::OutputOptions;
 use crate::output;
@@ -118,10 +119,11 @@ pub(crate) fn outside_files(is_allowed: bool) -> OutsideFiles {
     }
 }
 
-/// Calls [`Scenario::load`], with a better error for an output folder, or its plan or manifest.
+/// Calls [`Scenario::load`], with a better error for another kind of file, an output folder, or its plan or manifest.
 pub(crate) fn read(reference: &str, outside: OutsideFiles) -> Result<Scenario, LoadError> {
+    let explain = |error| FileKind::Scenario.explain(reference.as_ref(), error);
     if is_temporary(reference) {
-        return Scenario::from_path_in(reference.as_ref(), ".".as_ref(), outside);
+        return Scenario::from_path_in(reference.as_ref(), ".".as_ref(), outside).map_err(explain);
     }
 
     let help =
@@ -131,7 +133,7 @@ pub(crate) fn read(reference: &str, outside: OutsideFiles) -> Result<Scenario, L
             .trim_end_matches("plan.json")
             .trim_end_matches("manifest.json");
         let Ok(Some(_)) = Manifest::find(Path::new(folder)) else {
-            return error;
+            return explain(error);
         };
         LoadError::in_file(
             reference,
@@ -161,7 +163,7 @@ pub(crate) fn apply(
     };
 
     let (scenario, notes) = changes
-        .apply(scenario, default)
+        .apply(scenario, default, LOADERS)
         .map_err(|error| args.name_option(error))?;
     for note in notes {
         output::input_note(&note);

@@ -7,6 +7,7 @@
 //! - [`RuleFile`] is an ISR rule in a file of its own. [`Scenario::with_rule`] adds it.
 //! - [`LoadError`] names the file, line and key of a mistake, and the accepted values.
 //! - [`ExpectationObserver`] watches a run, and [`Scenario::evaluate`] then checks the `[[expect]]` tables.
+//! - [`importer`] is the interface for the tool that reads Kafka's own files of settings.
 //! - [`schema()`] and [`reference()`] generate the JSON Schema and the reference page from the serde types.
 //!
 //! Loading has two stages. `document` merges the layers into the serde types and records positions.
@@ -19,7 +20,7 @@ mod build;
 mod document;
 mod expect;
 pub mod file;
-mod import;
+pub mod importer;
 mod kafka;
 mod library;
 mod reference;
@@ -48,7 +49,6 @@ pub use kafka::versions::versions_with;
 pub use library::{LibraryEntry, RULE_TRIAL, STARTER, library, library_groups, rule_library};
 pub use reference::{keys_of, markdown, reference};
 pub use scenario::changes::{ByDefault, Changes, key_value};
-pub use scenario::file_kind::FileKind;
 pub use scenario::keys::SettingValue;
 pub use scenario::load::OutsideFiles;
 pub use scenario::provenance::Provenance;

@@ -8,6 +8,7 @@ use isrlab_protocol::membership::IsrRule;
 use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes, OutsideFiles};
+use isrlab_settings::{FileKind, LOADERS};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::Observer;
 
@@ -43,7 +44,8 @@ impl Scenario {
     /// # Errors
     /// If it cannot be read, has a mistake, or names a recorded file outside its folder.
     pub fn load(name_or_path: &str) -> Result<Self, Error> {
-        let written = isrlab_scenarios::Scenario::load(name_or_path, OutsideFiles::Refuse)?;
+        let written = isrlab_scenarios::Scenario::load(name_or_path, OutsideFiles::Refuse)
+            .map_err(|error| FileKind::Scenario.explain(name_or_path.as_ref(), error))?;
         Ok(Self::new(written, name_or_path))
     }
 
@@ -232,9 +234,9 @@ impl Scenario {
             return Err(Error::invalid("the number of seeds must be at least 1"));
         }
 
-        let (scenario, notes) = self
-            .changes
-            .apply(self.written.clone(), ByDefault::Compared)?;
+        let (scenario, notes) =
+            self.changes
+                .apply(self.written.clone(), ByDefault::Compared, LOADERS)?;
         let mut plan = Plan::replay(scenario, &self.reference);
         plan.seeds.count = self.seeds.unwrap_or(1);
         plan.threads = self.threads;

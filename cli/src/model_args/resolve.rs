@@ -5,7 +5,8 @@ use std::str::FromStr;
 
 use isrlab_models::{CheckError, Definitions};
 use isrlab_protocol::Profile;
-use isrlab_scenarios::{InvariantFile, RuleFile, key_value};
+use isrlab_scenarios::key_value;
+use isrlab_settings::LOADERS;
 use itertools::Itertools;
 
 /// Gets a name of `--profile`, and the name of the profile that it selects.
@@ -19,9 +20,9 @@ pub(super) fn definitions(
 ) -> Result<Definitions, CheckError> {
     let rules: Vec<_> = rules
         .iter()
-        .map(|rule| RuleFile::load(rule))
+        .map(|rule| (LOADERS.rule)(rule))
         .try_collect()?;
-    let load = |path| InvariantFile::load(path, &[]);
+    let load = |path| (LOADERS.invariants)(path, &[]);
     let invariants = invariants
         .iter()
         .map(String::as_str)

@@ -15,7 +15,7 @@ consumer = [{ name = 'c' }]
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     reader_fuzzing::with_file(bytes, |files| {
         let scenario = Scenario::parse(SCENARIO, "t").expect("a scenario");
-        if let Err(error) = scenario.with_properties(files) {
+        if let Err(error) = isrlab_settings::import(&scenario, files) {
             drop(error.to_string());
         }
     });

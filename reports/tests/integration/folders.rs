@@ -4,8 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use isrlab_runner::folder::{Folder, Manifest, Replace};
-use isrlab_runner::{ExitCode, Plan, RunError};
-use isrlab_scenarios::{OutsideFiles, Scenario};
+use isrlab_runner::{ExitCode, RunError};
 
 use crate::common::{assert_has, plan};
 
@@ -51,43 +50,4 @@ fn only_the_files_of_an_earlier_result_are_removed() {
     claim(lab.path()).unwrap();
     assert_eq!(files.map(|file| file.exists()), [false, false, true]);
     assert!(outside.path().exists());
-}
-
-#[test]
-fn a_refusal_to_continue_names_the_file_that_changed() {
-    let lab = tempfile::tempdir().unwrap();
-    let path = |name| lab.path().join(name);
-    let scenario = "title = 'T'\nduration = '1s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]\n\
-                    producer = [{ name = 'p', arrivals = { kind = 'recorded', file = 'load.csv' } }]\n";
-    let files = [
-        ("s.toml", scenario, "seed = 2"),
-        ("load.csv", "time_ms\n1\n", "2"),
-        (
-            "server.properties",
-            "num.replica.fetchers=2\n",
-            "replica.lag.time.max.ms=9000",
-        ),
-    ];
-    let claim = || {
-        let scenario = Scenario::from_path(path("s.toml"), OutsideFiles::Refuse).unwrap();
-        let scenario = scenario
-            .with_properties(&[path("server.properties")])
-            .unwrap();
-        let manifest = Manifest::of(&Plan::replay(scenario, "s.toml"), String::new());
-        Folder::claim(&path("o"), manifest, Replace::SameResults)
-    };
-    for (name, text, _) in files {
-        fs::write(path(name), text).unwrap();
-    }
-    fs::write(claim().unwrap().parts().unwrap().join("0.json"), "").unwrap();
-
-    for (name, text, addition) in files {
-        fs::write(path(name), format!("{text}{addition}")).unwrap();
-        let error = claim().unwrap_err().to_string();
-        for (other, ..) in files {
-            assert_eq!(error.contains(other), other == name, "{error}");
-        }
-        fs::write(path(name), text).unwrap();
-    }
-    claim().unwrap();
 }

@@ -19,9 +19,9 @@ use crate::build::range_notes;
 use crate::build::supported::{client_reads, has_setting, ignores};
 use crate::file::schema::SchemaNode;
 use crate::file::{ClientLibrary, Mirror, ScenarioFile, Settings};
-use crate::import::{has_value, profile_names, table_names};
-use crate::kafka::CLIENTS;
-use crate::kafka::versions::versions_with;
+use crate::kafka::defaults::has_value;
+use crate::kafka::versions::{profile_names, versions_with};
+use crate::kafka::{CLIENTS, table_names};
 use crate::scenario::Scenario;
 use crate::scenario::keys::ScenarioKey;
 use crate::sweep::Axis;
@@ -35,7 +35,7 @@ impl Scenario {
     ///
     /// They name the overrides that change nothing, are ignored or hidden, replace another key, or
     /// could mean either brokers or clients. They also account for the files of
-    /// [`Scenario::with_properties`], and name surprising values of the scenario itself.
+    /// `--properties`, and name surprising values of the scenario itself.
     pub fn notes(&self, axes: &[Axis]) -> Vec<String> {
         let mut notes = Vec::new();
         let mut useless = Vec::new();
@@ -62,9 +62,9 @@ impl Scenario {
         notes.into_iter().unique().collect()
     }
 
-    /// Names the settings of [`Scenario::with_properties`] that [`Self::notes`] only counts; `None` if there are none.
+    /// Names the settings of `--properties` that [`Self::notes`] only counts; `None` if there are none.
     pub fn other_settings_note(&self) -> Option<String> {
-        self.input.properties.other_settings_note()
+        self.imported()?.other_settings_note()
     }
 
     /// Returns the user's settings that could change the result and do not take effect, so that
@@ -80,10 +80,9 @@ impl Scenario {
             }
         }
 
-        let mut unused = match &self.input.restored {
-            Some(provenance) => provenance.unused_settings(),
-            None => self.input.properties.unused(&cells),
-        };
+        let mut unused = self
+            .imported()
+            .map_or_else(Vec::new, |files| files.unused(&cells));
         unused.extend(unused_arrivals);
         for cell in self.sample_cells(axes) {
             unused.extend(cell.hidden_settings());
@@ -95,17 +94,11 @@ impl Scenario {
             .collect()
     }
 
-    /// Returns a sentence about a value that the files of [`Scenario::with_properties`] cannot prove, and that the runs
+    /// Returns a sentence about a value that the files of `--properties` cannot prove, and that the runs
     /// assume; `None` if there is none. `axes` are those of a sweep.
     pub fn settings_caveat(&self, axes: &[Axis]) -> Option<String> {
-        if let Some(provenance) = &self.input.restored {
-            return provenance.caveat.clone();
-        }
-        if self.settings_files().is_empty() {
-            return None;
-        }
-        self.sample_cells(axes)
-            .find_map(|cell| self.input.properties.caveat(&cell))
+        let files = self.imported().filter(|files| !files.paths().is_empty())?;
+        self.sample_cells(axes).find_map(|cell| files.caveat(&cell))
     }
 
     /// Returns the hidden overrides that count as unused.
@@ -279,11 +272,9 @@ impl Scenario {
                     .iter()
                     .any(|setting| layer.key() == Some(&setting.name))
         };
-        let is_ignored = |name: &str| profiles.iter().all(|profile| ignores(profile, name));
         let mut notes = self
-            .input
-            .properties
-            .notes(profiles, is_overridden, is_ignored);
+            .imported()
+            .map_or_else(Vec::new, |files| files.notes(profiles, &is_overridden));
 
         for &(name, layer) in &applied {
             notes.extend(no_effect(name, profiles).map(|reason| format!("{name} {reason}")));
@@ -296,7 +287,9 @@ impl Scenario {
     fn owner_note(&self, layer: &Layer, applied: &[(&str, &Layer)]) -> Option<String> {
         let key = layer.key()?;
         // An ambiguous file has its own note.
-        if layer.kind == LayerKind::Property && self.input.properties.is_ambiguous(key) {
+        if layer.kind == LayerKind::Property
+            && self.imported().is_some_and(|files| files.is_ambiguous(key))
+        {
             return None;
         }
 
@@ -321,7 +314,9 @@ impl Scenario {
                 ));
             }
             if let Some((client, _)) = key.split_once('.')
-                && self.input.properties.is_unprefixed(&layer.place)
+                && self
+                    .imported()
+                    .is_some_and(|files| files.is_unprefixed(&layer.place))
                 && client_keys.iter().any(|client_key| client_key == key)
             {
                 return Some(format!(

@@ -4,13 +4,13 @@ use std::fmt;
 
 // The names for `--allow` that are no settings of Kafka.
 /// The files name another version than the simulated one.
-pub(crate) const VERSION: &str = "version";
+pub const VERSION: &str = "version";
 /// No file describes a broker.
-pub(crate) const BROKERS: &str = "brokers";
+pub const BROKERS: &str = "brokers";
 /// No file describes a controller, or one of the voters.
-pub(crate) const CONTROLLERS: &str = "controllers";
+pub const CONTROLLERS: &str = "controllers";
 /// A logged block lacks too many settings to list them.
-pub(crate) const PARTIAL_LOG: &str = "partial-log";
+pub const PARTIAL_LOG: &str = "partial-log";
 
 /// Why a setting does not take effect. It displays as a clause, such as "its name is misspelt".
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -148,14 +148,16 @@ impl UnusedSetting {
         }
     }
 
-    pub(crate) fn is_misnamed(&self) -> bool {
+    /// Whether the file has the setting under a wrong name.
+    pub fn is_misnamed(&self) -> bool {
         matches!(
             self.reason,
             UnusedReason::Misspelt | UnusedReason::OtherName
         )
     }
 
-    pub(crate) fn new(name: &str, place: &str, reason: UnusedReason) -> Self {
+    /// Returns a setting at `place` that is no [`Difference`].
+    pub fn new(name: &str, place: &str, reason: UnusedReason) -> Self {
         UnusedSetting {
             name: name.to_owned(),
             place: place.to_owned(),
@@ -165,12 +167,12 @@ impl UnusedSetting {
     }
 
     /// Returns a setting that is [overruled](UnusedReason::Overruled), as the `clause` explains.
-    pub(crate) fn overruled(name: &str, place: &str, clause: impl Into<String>) -> Self {
+    pub fn overruled(name: &str, place: &str, clause: impl Into<String>) -> Self {
         Self::new(name, place, UnusedReason::Overruled(clause.into()))
     }
 
     /// Makes it a [`Difference`].
-    pub(crate) fn differing(self, statement: String, remedy: String) -> Self {
+    pub fn differing(self, statement: String, remedy: String) -> Self {
         UnusedSetting {
             difference: Some(Difference { statement, remedy }),
             ..self

@@ -43,7 +43,7 @@ pub fn has_effect(key: &str, profile: &Profile) -> bool {
 }
 
 /// Whether `name` is a broker setting that the profile lacks or never reads.
-pub(crate) fn ignores(profile: &Profile, name: &str) -> bool {
+pub fn ignores(profile: &Profile, name: &str) -> bool {
     SchemaNode::section("settings").key(name).is_some()
         && !(has_setting(name, profile) && has_effect(name, profile))
 }

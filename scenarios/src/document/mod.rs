@@ -25,7 +25,7 @@ use serde_path_to_error::Segment;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
-pub(crate) use self::precedence::stronger_keys;
+pub use self::precedence::stronger_keys;
 use crate::allow::unused::UnusedSetting;
 use crate::file::schema::SchemaNode;
 use crate::text::diagnostic::Problem;

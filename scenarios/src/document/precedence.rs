@@ -65,7 +65,7 @@ fn two_way_key(key: &str) -> Option<&'static str> {
 
 /// Returns the keys that take precedence over the default `key` if a table of `section` has them. For example,
 /// `log.roll.ms` and a topic's `segment.ms` both take precedence over `log.roll.hours`.
-pub(crate) fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
+pub fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
     match key {
         _ if section == "mirror" && key.ends_with("latency") => {
             vec!["source.latency", "target.latency"]

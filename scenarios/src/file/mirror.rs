@@ -91,9 +91,9 @@ pub struct Mirror {
 
 impl Mirror {
     /// The prefix of the consumer's settings (`MirrorConnectorConfig`).
-    pub(crate) const CONSUMER: &str = "consumer.";
+    pub const CONSUMER: &str = "consumer.";
     /// The prefix of the producer's settings (KIP-458).
-    pub(crate) const PRODUCER: &str = "producer.override.";
+    pub const PRODUCER: &str = "producer.override.";
 }
 
 /// Returns the schema of [`Mirror::settings`]: the settings of both clients, each with its prefix.

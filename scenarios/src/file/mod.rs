@@ -70,7 +70,7 @@ pub use write::*;
 /// Maximum number of brokers, and so also of racks.
 const BROKERS_MAX: u32 = 1_000;
 /// Maximum length of `controller.voters`.
-pub(crate) const VOTERS_MAX: usize = 15;
+pub const VOTERS_MAX: usize = 15;
 
 /// Maximum length of an array of tables, and of the event lists of share groups.
 pub(crate) const TABLES_MAX: u32 = 10_000;

@@ -1,92 +1,38 @@
 //! The names of Kafka's settings, including those that isrlab does not simulate.
 //!
 //! The names come from text files beside this one. An *owner* is a part of Kafka that has a setting, such as
-//! `broker`. A *fixed* setting could change a result but is not simulated, so a user's value is only compared with
-//! its default.
+//! `broker`.
 
-pub(crate) mod accepted;
+pub(crate) mod defaults;
+mod export;
 pub(crate) mod safeguard;
 pub(crate) mod versions;
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use crate::file::ScenarioFile;
 use crate::file::schema::SchemaNode;
 
-pub(crate) const BROKER: &str = "broker";
-pub(crate) const TOPIC: &str = "topic";
-pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
+/// The owner of the settings of brokers and controllers.
+pub const BROKER: &str = "broker";
+/// The owner of the settings of topics.
+pub const TOPIC: &str = "topic";
+/// The owners of the settings of Java clients.
+pub const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
-/// The client library in C. It is an owner too.
-pub(crate) const LIBRDKAFKA: &str = "librdkafka";
-
-pub(crate) const MIN_ISR: &str = "min.insync.replicas";
-pub(crate) const FACTOR: &str = "default.replication.factor";
-pub(crate) const PROTOCOL: &str = "inter.broker.protocol.version";
-pub(crate) const ELR: &str = "eligible.leader.replicas.version";
-
-/// The settings that give a node its id, its roles and its controllers.
-const LAYOUT_SETTINGS: [&str; 6] = [
-    "broker.id",
-    "controller.quorum.bootstrap.servers",
-    "controller.quorum.voters",
-    "node.id",
-    "process.roles",
-    "zookeeper.connect",
-];
-
-/// The nodes whose value of a broker setting is in force. With ZooKeeper, each broker is also a controller.
-///
-/// A node counts only if its value affects what isrlab simulates. For example, a controller has its own
-/// `num.io.threads`, but only the threads of brokers are simulated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Readers {
-    Brokers,
-    Controllers,
-    Both,
-    /// Kafka ignores the setting in a file. It is a dynamic setting, a feature level, or a setting of one group.
-    NoFile,
-}
-
-impl Readers {
-    /// Returns the readers of a setting. Follows `ControllerServer`, `KafkaRaftClient`, `BrokerConfigHandler` and
-    /// `AutoTopicCreationManager` in Kafka 3.9.1 and 4.3.1.
-    pub(crate) fn of(name: &str) -> Self {
-        match name {
-            "auto.leader.rebalance.enable"
-            | "broker.session.timeout.ms"
-            | "controller.quorum.append.linger.ms"
-            | "controller.quorum.election.backoff.max.ms"
-            | "controller.quorum.election.timeout.ms"
-            | "controller.quorum.fetch.timeout.ms"
-            | "eligible.leader.replicas.enable"
-            | "leader.imbalance.check.interval.seconds"
-            | "leader.imbalance.per.broker.percentage"
-            | "unclean.leader.election.enable"
-            | "unclean.leader.election.interval.ms" => Readers::Controllers,
-            FACTOR
-            | "controller.quorum.request.timeout.ms"
-            | "controller.quorum.retry.backoff.ms" => Readers::Both,
-            ELR | "follower.replication.throttled.rate" | "leader.replication.throttled.rate" => {
-                Readers::NoFile
-            }
-            _ if is_setting_of("group", name) && !is_setting_of(BROKER, name) => Readers::NoFile,
-            _ => Readers::Brokers,
-        }
-    }
-}
+/// The name of the setting with the minimum size of the ISR.
+pub const MIN_ISR: &str = "min.insync.replicas";
 
 /// The words of a file, each with the owners in its sections' headers.
-type Owners = BTreeMap<&'static str, Vec<&'static str>>;
+pub type Owners = BTreeMap<&'static str, Vec<&'static str>>;
 
 /// Each name with its owners: `broker`, `topic`, `group`, `producer`, `consumer` or `librdkafka`.
-static SETTINGS: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("kafka_settings.txt")));
-
-/// `NAME=DEFAULT` of each setting that could change a result, and that is not simulated.
-static FIXED: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("fixed_settings.txt")));
+static SETTINGS: LazyLock<Owners> =
+    LazyLock::new(|| parse_owners(include_str!("kafka_settings.txt")));
 
 /// Reads the words of a file. A header such as `[producer,consumer]` names the owners of the words after it.
-fn parse(text: &'static str) -> Owners {
+pub fn parse_owners(text: &'static str) -> Owners {
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     let mut settings = Owners::new();
     let mut header = "";
@@ -99,23 +45,18 @@ fn parse(text: &'static str) -> Owners {
     settings
 }
 
-pub(crate) fn setting_names() -> impl Iterator<Item = &'static str> {
+/// Returns the names of all settings of Kafka, in alphabetical order.
+pub fn setting_names() -> impl Iterator<Item = &'static str> {
     SETTINGS.keys().copied()
 }
 
 /// Whether brokers, topics, groups or clients of Kafka have a setting of this name.
-pub(crate) fn is_setting(name: &str) -> bool {
+pub fn is_setting(name: &str) -> bool {
     SETTINGS.contains_key(name)
 }
 
-/// Splits a name such as `producer.acks` into the kind of client and the setting; `None` without a client prefix.
-pub(crate) fn split_client(name: &str) -> Option<(&str, &str)> {
-    name.split_once('.')
-        .filter(|(client, _)| CLIENTS.contains(client))
-}
-
 /// Whether only Kafka Connect or MirrorMaker 2 has a setting of this name.
-pub(crate) fn is_connect_setting(name: &str) -> bool {
+pub fn is_connect_setting(name: &str) -> bool {
     // The first line is a comment.
     let lines = include_str!("connect_settings.txt").lines().skip(1);
     lines
@@ -123,102 +64,31 @@ pub(crate) fn is_connect_setting(name: &str) -> bool {
         .any(|known| known == name)
 }
 
-/// Returns the setting that Bitnami's image makes of a variable without `CFG_`, given as `node.id` for `KAFKA_NODE_ID`.
-pub(crate) fn bitnami_alias(name: &str) -> Option<&'static str> {
-    static ALIASES: LazyLock<Owners> = LazyLock::new(|| parse(include_str!("bitnami_aliases.txt")));
-    let (&name, header) = ALIASES.get_key_value(name)?;
-    Some(if header[0] == "same" { name } else { header[0] })
-}
-
 /// Whether `owner`, a section of `kafka_settings.txt`, has a setting of this name.
-pub(crate) fn is_setting_of(owner: &str, name: &str) -> bool {
+pub fn is_setting_of(owner: &str, name: &str) -> bool {
     SETTINGS
         .get(name)
         .is_some_and(|owners| owners.contains(&owner))
 }
 
 /// Whether a name is a setting of Kafka, but not a key of any table in the scenario format.
-pub(crate) fn is_not_simulated(name: &str) -> bool {
+pub fn is_not_simulated(name: &str) -> bool {
     is_setting(name) && SchemaNode::tables().all(|table| table.key(name).is_none())
 }
 
-/// Returns the default of a setting that could change a result, and that is not simulated.
-/// `owner` is a section of `fixed_settings.txt`, which also describes the format.
-pub(crate) fn fixed_default(owner: &str, name: &str) -> Option<&'static str> {
-    FIXED
-        .iter()
-        .filter(|(_, owners)| owners.contains(&owner))
-        .find_map(|(line, _)| line.strip_prefix(name)?.strip_prefix('='))
-}
-
-/// Whether a setting of any owner can change a result: it is simulated, is compared with the scenario, or has a
-/// [`fixed_default`].
-pub(crate) fn can_change_result(name: &str) -> bool {
-    let is_its_line = |line: &&str| line.split('=').next() == Some(name);
-    let is_compared = LAYOUT_SETTINGS.contains(&name) || [FACTOR, PROTOCOL].contains(&name);
-    is_compared || !is_not_simulated(name) || FIXED.keys().any(is_its_line)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn matches(pattern: &str, name: &str) -> bool {
-        let text = pattern.trim_matches('*');
-        match (pattern.starts_with('*'), pattern.ends_with('*')) {
-            (true, true) => name.contains(text),
-            (true, false) => name.ends_with(text),
-            (false, true) => name.starts_with(text),
-            (false, false) => name == text,
-        }
-    }
-
-    /// Ensures that no setting passes a test only because nobody thought of it.
-    #[test]
-    fn each_setting_is_simulated_or_has_a_default_or_is_harmless() {
-        let harmless = parse(include_str!("../../tests/harmless_settings.txt"));
-        let mut undecided = Vec::new();
-        for (owner, table) in [
-            ("broker", "settings"),
-            ("group", "settings"),
-            ("topic", "topic"),
-            ("producer", "producer"),
-            ("consumer", "consumer"),
-        ] {
-            let is_decided = |name: &str| {
-                // `[settings]` also has a setting of share consumers.
-                let has_key = |table| SchemaNode::section(table).key(name).is_some();
-                has_key(table)
-                    || (has_key("settings") && !is_setting_of("broker", name))
-                    || fixed_default(owner, name).is_some()
-                    || harmless.keys().any(|pattern| matches(pattern, name))
-            };
-            let names = setting_names().filter(|name| is_setting_of(owner, name));
-            undecided.extend(
-                names
-                    .filter(|name| !is_decided(name))
-                    .map(|name| (owner, name)),
-            );
-        }
-        assert_eq!(undecided, []);
-    }
-
-    #[test]
-    fn each_fixed_setting_exists_and_is_not_simulated() {
-        for (line, owners) in FIXED.iter() {
-            let (name, _) = line.split_once('=').unwrap();
-            for &owner in owners {
-                let (exists, table) = match owner {
-                    "broker" => (is_setting_of(owner, name), "settings"),
-                    "connect" => (is_connect_setting(name), "mirror"),
-                    "librdkafka" => (is_setting_of("producer", name), "producer"),
-                    _ => (is_setting_of(owner, name), owner),
-                };
-                // Our `client.rack` only places the client. Only librdkafka takes `socket.timeout.ms`.
-                let is_key = SchemaNode::section(table).key(name).is_some()
-                    && !["client.rack", "socket.timeout.ms"].contains(&name);
-                assert!(exists && !is_key, "{owner}: {name}");
-            }
-        }
+/// Returns the names of the scenario's tables in a `section`: `topic`, or one of [`CLIENTS`].
+pub fn table_names<'a>(scenario: &'a ScenarioFile, section: &str) -> Vec<&'a str> {
+    match section {
+        TOPIC => scenario.topics.iter().map(|table| &*table.name).collect(),
+        "producer" => scenario
+            .producers
+            .iter()
+            .map(|table| &*table.name)
+            .collect(),
+        _ => scenario
+            .consumers
+            .iter()
+            .map(|table| &*table.name)
+            .collect(),
     }
 }

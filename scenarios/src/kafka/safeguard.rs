@@ -84,7 +84,7 @@ impl Safeguard {
     }
 
     /// Whether this setting protects records in the `changed` cluster as well as in the user's `own`.
-    pub(crate) fn is_kept(self, own: &ClusterSpec, changed: &ClusterSpec) -> bool {
+    pub fn is_kept(self, own: &ClusterSpec, changed: &ClusterSpec) -> bool {
         let safe_level = match self {
             Self::MinIsr => SAFE_MIN_ISR.into(),
             _ => i64::MAX,

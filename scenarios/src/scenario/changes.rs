@@ -21,10 +21,11 @@ use std::sync::Arc;
 use isrlab_protocol::Profile;
 use isrlab_protocol::formula::ReaderKind;
 use isrlab_protocol::membership::IsrRule;
+use isrlab_sim::spec::FaultSpec;
 use itertools::Itertools;
 
 use crate::build::rules::{OwnRule, ProfileError};
-use crate::scenario::rule_file::RuleFile;
+use crate::scenario::rule_file::{InvariantFile, RuleFile};
 use crate::scenario::{Scenario, Selection};
 use crate::text::diagnostic::LoadError;
 
@@ -43,6 +44,18 @@ pub struct Changes {
     pub properties: Vec<PathBuf>,
     /// The keys and values of `--set`.
     pub overrides: Vec<(String, String)>,
+}
+
+/// The functions that read the files which [`Changes`] names. They come from the importer of settings, because only it
+/// recognises a file of Kafka, also one that was given to the wrong option.
+#[derive(Clone, Copy, Debug)]
+pub struct Loaders {
+    /// Stands for [`RuleFile::load`].
+    pub rule: fn(&str) -> Result<RuleFile, LoadError>,
+    /// Stands for [`InvariantFile::load`].
+    pub invariants: fn(&str, &[FaultSpec]) -> Result<InvariantFile, LoadError>,
+    /// Returns the scenario with the settings of these files.
+    pub properties: fn(&Scenario, &[PathBuf]) -> Result<Scenario, LoadError>,
 }
 
 /// The profiles that a command runs if `--profile` names none.
@@ -75,13 +88,15 @@ impl Changes {
         &self,
         mut scenario: Scenario,
         default: ByDefault,
+        load: Loaders,
     ) -> Result<(Scenario, Vec<String>), LoadError> {
         let first_added = scenario.rules().len();
         for reference in &self.rules {
-            scenario = scenario.with_rule(&RuleFile::load(reference)?)?;
+            scenario = scenario.with_rule(&(load.rule)(reference)?)?;
         }
         for path in &self.invariants {
-            scenario = scenario.with_invariants(path)?;
+            let file = (load.invariants)(path, &scenario.blueprint.faults)?;
+            scenario = scenario.with_layers([file.layer])?;
         }
 
         // The rules of `--rule` follow those of the scenario's file.
@@ -96,14 +111,14 @@ impl Changes {
         };
         scenario = scenario.select(selection);
 
-        scenario = self.with_settings(scenario)?;
+        scenario = self.with_settings(scenario, load)?;
         check_formulas_are_used(&scenario)?;
         scenario.check_formula_names()?;
         Ok((scenario, notes))
     }
 
     /// Applies `--set`, and then resolves the files of `--properties` against the result.
-    fn with_settings(&self, mut scenario: Scenario) -> Result<Scenario, LoadError> {
+    fn with_settings(&self, mut scenario: Scenario, load: Loaders) -> Result<Scenario, LoadError> {
         // An override can need another one, or the files. For example, `controller.active` needs the voters.
         let mut waiting = Vec::new();
         if self.properties.is_empty() {
@@ -120,7 +135,7 @@ impl Changes {
                     waiting.pop();
                 }
             }
-            scenario = scenario.with_properties(&self.properties)?;
+            scenario = (load.properties)(&scenario, &self.properties)?;
         }
 
         if waiting.is_empty() {

@@ -5,7 +5,7 @@ use toml::{Table, Value};
 
 use super::Scenario;
 use crate::file::property_value;
-use crate::import::{broker_defaults, has_value};
+use crate::kafka::defaults::{broker_defaults, has_value};
 use crate::text::layer::{Layer, TableKey};
 
 pub(crate) const SETTINGS: &str = "settings";
@@ -31,16 +31,18 @@ pub struct SettingValue {
 }
 
 /// A key that a scenario sets.
-pub(crate) struct ScenarioKey {
+pub struct ScenarioKey {
+    /// The key and its table.
     pub path: TableKey,
+    /// The value that takes effect.
     pub value: SettingValue,
     /// The index of the layer that has the value.
     pub layer: usize,
 }
 
 impl Scenario {
-    /// Returns each key of the [`SECTIONS`] with the value that takes effect.
-    pub(crate) fn entries(&self) -> Vec<ScenarioKey> {
+    /// Returns each key of the brokers, topics and clients with the value that takes effect.
+    pub fn entries(&self) -> Vec<ScenarioKey> {
         let sources = &self.input.sources;
         let mut entries = Vec::new();
         // Values that a program has built have no layers to undo.
@@ -84,7 +86,7 @@ impl Scenario {
     }
 
     /// Returns the overrides that no later layer has replaced, each with its key without `settings.`.
-    pub(crate) fn applied_overrides(&self) -> impl Iterator<Item = (&str, &Layer)> {
+    pub fn applied_overrides(&self) -> impl Iterator<Item = (&str, &Layer)> {
         self.blueprint
             .root
             .override_spans()
@@ -96,7 +98,7 @@ impl Scenario {
     }
 
     /// Whether each selected profile has this value for a key of `[settings]` that is not given.
-    pub(crate) fn is_default(&self, name: &str, given: &str) -> bool {
+    pub fn is_default(&self, name: &str, given: &str) -> bool {
         // The user may have written a unit.
         let given = property_value(name, &given.into());
         let mut profiles = self.selected().iter();
@@ -121,7 +123,7 @@ pub(crate) fn tables<'a>(file: &'a mut Value, section: &str) -> Vec<(String, &'a
 }
 
 /// Whether a setting of brokers is the default of a table's `key`, in the same unit.
-pub(crate) fn is_default_of(setting: &str, key: &str) -> bool {
+pub fn is_default_of(setting: &str, key: &str) -> bool {
     setting == key
         || setting.strip_prefix("log.") == Some(key)
         || matches!(
@@ -133,7 +135,7 @@ pub(crate) fn is_default_of(setting: &str, key: &str) -> bool {
 }
 
 /// Returns the name of a setting that these tables share.
-pub(crate) fn display_key(paths: &[TableKey]) -> String {
+pub fn display_key(paths: &[TableKey]) -> String {
     let TableKey {
         section,
         table,

@@ -2,7 +2,7 @@
 
 use itertools::Itertools;
 
-use super::rule_file::{InvariantFile, RuleFile};
+use super::rule_file::RuleFile;
 use super::{Runs, Scenario};
 use crate::sweep::Axis;
 use crate::text::diagnostic::{LoadError, Problem};
@@ -29,14 +29,6 @@ impl Scenario {
     /// If the scenario has a rule or an invariant with the same name.
     pub fn with_rule(&self, rule: &RuleFile) -> Result<Scenario, LoadError> {
         self.with_layers([rule.layer.clone()])
-    }
-
-    /// Adds the invariants of a file, like `--invariants`.
-    ///
-    /// # Errors
-    /// If the file cannot be read, has a mistake, or repeats the name of an invariant.
-    pub(crate) fn with_invariants(&self, path: &str) -> Result<Scenario, LoadError> {
-        self.with_layers([InvariantFile::load(path, &self.blueprint.faults)?.layer])
     }
 
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.
@@ -113,7 +105,7 @@ impl Scenario {
     }
 
     /// Whether both scenarios have the same cluster under each selected profile.
-    pub(crate) fn has_clusters_of(&self, other: &Scenario) -> bool {
+    pub fn has_clusters_of(&self, other: &Scenario) -> bool {
         self.selected()
             .iter()
             .all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
@@ -180,7 +172,10 @@ impl Scenario {
     }
 
     /// Adds layers. A built-in scenario keeps its expectations if its runs stay the same.
-    pub(crate) fn with_layers(
+    ///
+    /// # Errors
+    /// If the scenario has mistakes with these layers.
+    pub fn with_layers(
         &self,
         added: impl IntoIterator<Item = Layer>,
     ) -> Result<Scenario, LoadError> {

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::cells::Cells;
-use super::file_kind::FileKind;
 use super::{Runs, Scenario, ScenarioInput, Selection, is_demonstration};
 use crate::build::{Blueprint, InputFile, InputFiles, Origin, supported};
 use crate::document::ScenarioDocument;
@@ -91,11 +90,9 @@ impl Scenario {
             allow_outside: outside == OutsideFiles::Allow,
             ..InputFiles::default()
         };
-        read_file(path, "a scenario file", suggest_library_name)
-            .and_then(|text| {
-                load_layer(Layer::scenario(&path.display().to_string(), &text), inputs)
-            })
-            .map_err(|error| FileKind::Scenario.explain(path, error))
+        read_file(path, "a scenario file", suggest_library_name).and_then(|text| {
+            load_layer(Layer::scenario(&path.display().to_string(), &text), inputs)
+        })
     }
 
     /// Parses a scenario from TOML text. `origin` names the text in messages. If `origin` is a path with a folder,
@@ -234,8 +231,7 @@ impl ScenarioInput {
             generated_layer: None,
             inputs,
             selection: Selection::ALL,
-            properties: Arc::default(),
-            restored: None,
+            settings_files: None,
         }
     }
 

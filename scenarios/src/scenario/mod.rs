@@ -7,14 +7,13 @@ mod cells;
 pub(crate) mod changes;
 mod expected;
 mod export;
-pub(crate) mod file_kind;
+pub(crate) mod imported;
 pub(crate) mod keys;
 mod layers;
 mod listed;
 pub(crate) mod load;
 pub(crate) mod provenance;
 pub(crate) mod rule_file;
-mod settings_files;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -28,12 +27,12 @@ use isrlab_sim::summary::Subset;
 use itertools::Itertools;
 
 use self::cells::Cells;
+use self::imported::SettingsFiles;
 use crate::allow::unused::UnusedSetting;
 use crate::build::rules::{self, OwnRule, ProfileError};
 use crate::build::{Blueprint, InputFile, InputFiles, check_formula_names};
 use crate::expect::Expectation;
 use crate::file::ScenarioFile;
-use crate::import::Properties;
 use crate::library::RULE_TRIAL;
 use crate::sweep::{Axis, SweepSpec};
 use crate::text::diagnostic::LoadError;
@@ -106,10 +105,8 @@ pub(crate) struct ScenarioInput {
     generated_layer: Option<OnceLock<[Layer; 1]>>,
     inputs: InputFiles,
     selection: Selection,
-    /// The settings from `--properties`, kept for the notes to the user. Runs depend only on the layers.
-    pub properties: Arc<Properties>,
-    /// Stands for `properties` in a scenario from a result folder.
-    pub restored: Option<Arc<provenance::Provenance>>,
+    /// `None` without `--properties`.
+    settings_files: Option<Arc<dyn SettingsFiles>>,
 }
 
 impl Scenario {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Scenario;
+use super::imported::SettingsFiles;
 use crate::allow::unused::{Difference, UnusedReason, UnusedSetting};
 use crate::build::InputFile;
 use crate::sweep::Axis;
@@ -20,12 +21,12 @@ use crate::text::layer::Layer;
 pub struct Provenance {
     allows_outside_files: bool,
     /// The paths of `--properties`.
-    pub(crate) settings_files: Vec<String>,
+    settings_files: Vec<String>,
     /// `FILE:LINE` of each layer; empty unless it is from one of those files.
     places: Vec<String>,
     unused: Vec<StoredSetting>,
     /// See [`Scenario::settings_caveat`].
-    pub(crate) caveat: Option<String>,
+    caveat: Option<String>,
 }
 
 /// An [`UnusedSetting`] as plain text, which any later version can read.
@@ -85,12 +86,21 @@ impl Provenance {
         }
         let mut scenario = Scenario::from_layers(&layers, files, profiles)?;
         scenario.input.inputs.allow_outside = self.allows_outside_files;
-        scenario.input.restored = Some(Arc::new(self));
-        Ok(scenario)
+        Ok(scenario.with_settings_files(Arc::new(self)))
+    }
+}
+
+/// Repeats what was found when the files were read.
+impl SettingsFiles for Provenance {
+    fn paths(&self) -> &[String] {
+        &self.settings_files
     }
 
-    /// Returns the settings that were unused when the files were read.
-    pub(crate) fn unused_settings(&self) -> Vec<UnusedSetting> {
+    fn caveat(&self, _cell: &Scenario) -> Option<String> {
+        self.caveat.clone()
+    }
+
+    fn unused(&self, _cells: &[Scenario]) -> Vec<UnusedSetting> {
         let restore = |stored: StoredSetting| {
             // Only these reasons change how a setting is named. The others are just their text.
             let misnamed = [UnusedReason::Misspelt, UnusedReason::OtherName];

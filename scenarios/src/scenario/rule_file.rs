@@ -17,7 +17,6 @@ use crate::document::{Location, ScenarioDocument, rule_name};
 use crate::file::schema::SchemaNode;
 use crate::file::{self, Rule, ScenarioFile};
 use crate::library::rule_library;
-use crate::scenario::file_kind::FileKind;
 use crate::text::diagnostic::{LoadError, Problem};
 use crate::text::layer::{Layer, LayerKind};
 use crate::text::read::read_file;
@@ -50,13 +49,12 @@ impl RuleFile {
         }
 
         let text = match rule_library().iter().find(|entry| entry.name == reference) {
-            Some(entry) => Ok(entry.text.to_owned()),
+            Some(entry) => entry.text.to_owned(),
             None => read_file(Path::new(reference), "a rule file", |stem| {
                 Some(missing_rule_help(reference, stem))
-            }),
+            })?,
         };
-        text.and_then(|text| RuleFile::parse(&text, reference))
-            .map_err(|error| FileKind::Rule.explain(Path::new(reference), error))
+        RuleFile::parse(&text, reference)
     }
 
     /// Reads a rule from a text. `origin` is its name in messages, and gives the rule its default
@@ -152,14 +150,6 @@ impl InvariantFile {
     /// # Errors
     /// If the file cannot be read, has a mistake, or has no invariant.
     pub fn load(path: &str, faults: &[FaultSpec]) -> Result<InvariantFile, LoadError> {
-        InvariantFile::read(path, faults).map_err(|error| match FileKind::of(Path::new(path)) {
-            // These kinds can have `[[invariant]]` tables too, so the original error is the more precise one.
-            Some(FileKind::Scenario | FileKind::Rule) => error,
-            _ => FileKind::Invariants.explain(Path::new(path), error),
-        })
-    }
-
-    fn read(path: &str, faults: &[FaultSpec]) -> Result<InvariantFile, LoadError> {
         const ACCEPTED: &str = "one or more [[invariant]] tables";
         let text = read_file(Path::new(path), "a file with invariants", |_| None)?;
         let layer = Layer::new(LayerKind::Invariants, path, &text);

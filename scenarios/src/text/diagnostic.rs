@@ -4,7 +4,7 @@
 //! file and the line, and returns the [`LoadError`] that users see.
 
 use std::fmt;
-use std::ops::{Deref, Range};
+use std::ops::{Deref, DerefMut, Range};
 
 use crate::text::source::{Position, Snippet, SourceSpan, Sources};
 use crate::text::suggest::pasted_character;
@@ -49,6 +49,12 @@ impl LoadError {
     pub fn in_option(mut self, option: &str) -> Self {
         option.clone_into(&mut self.0.file);
         self
+    }
+}
+
+impl DerefMut for LoadError {
+    fn deref_mut(&mut self) -> &mut Diagnostic {
+        &mut self.0
     }
 }
 

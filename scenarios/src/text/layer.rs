@@ -33,7 +33,7 @@ pub enum LayerKind {
 
 impl LayerKind {
     /// Whether the layer is the scenario's own text, to which all other layers add.
-    pub(crate) fn is_scenario(self) -> bool {
+    pub fn is_scenario(self) -> bool {
         matches!(self, Self::BuiltIn | Self::File)
     }
 
@@ -43,7 +43,7 @@ impl LayerKind {
     }
 
     /// Whether the layer is a value of `--set` or `--vary`.
-    pub(crate) fn is_set_or_vary(self) -> bool {
+    pub fn is_set_or_vary(self) -> bool {
         matches!(self, Self::Set | Self::Vary)
     }
 
@@ -72,10 +72,12 @@ pub struct Layer {
 
 /// A key in a table of a scenario, such as `acks` in the `[[producer]]` named `app`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TableKey {
+pub struct TableKey {
+    /// The kind of the table, such as `producer`.
     pub section: &'static str,
     /// The name or id of the table; empty for `[settings]`.
     pub table: String,
+    /// The key within the table.
     pub key: String,
 }
 
@@ -83,6 +85,14 @@ impl Layer {
     /// Returns the first layer of a scenario. `origin` is its name in messages.
     pub fn scenario(origin: &str, text: &str) -> Self {
         Layer::new(LayerKind::File, origin, text)
+    }
+
+    /// Returns an override from a file of settings. An empty value removes the key. `place` is `FILE:LINE` or `FILE`.
+    pub fn property(key: &str, value: &str, place: &str) -> Self {
+        Layer {
+            place: place.to_owned(),
+            ..Layer::of_override(LayerKind::Property, key, value)
+        }
     }
 
     pub(crate) fn new(kind: LayerKind, file: &str, text: &str) -> Self {

@@ -13,7 +13,10 @@ pub const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// Reads a file or pipe of up to [`FILE_BYTES_MAX`]. `noun` says what it should be, and `suggest` makes a
 /// help text from the name of a missing file. If `noun` has the word "scenario", a file that is too large gets
 /// advice about recorded arrivals.
-pub(crate) fn read_bytes(
+///
+/// # Errors
+/// If the file cannot be read, or is too large.
+pub fn read_bytes(
     path: &Path,
     noun: &str,
     suggest: impl Fn(&str) -> Option<String>,
@@ -46,14 +49,14 @@ pub(crate) fn read_bytes(
 }
 
 /// The text of a file, without a byte order mark.
-pub(crate) struct Decoded<'a> {
+pub struct Decoded<'a> {
     /// Has U+FFFD in place of invalid bytes.
     pub text: Cow<'a, str>,
-    pub has_invalid_bytes: bool,
+    pub(crate) has_invalid_bytes: bool,
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes for `>`.
-pub(crate) fn decode(bytes: &[u8]) -> Decoded<'_> {
+pub fn decode(bytes: &[u8]) -> Decoded<'_> {
     let (text, _encoding, has_invalid_bytes) = encoding_rs::UTF_8.decode(bytes);
     Decoded {
         text,

@@ -54,7 +54,7 @@ pub(crate) fn pasted_character(text: &str) -> Option<String> {
 }
 
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it, or has its words in another order.
-pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     if name.len() > NAME_BYTES_MAX {
         return None;
     }

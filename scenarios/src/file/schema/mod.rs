@@ -153,7 +153,7 @@ impl Settings {
 
 /// The schema of one key, table or kind.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SchemaNode(&'static Node);
+pub struct SchemaNode(&'static Node);
 
 /// The keywords of a [`SchemaNode`], and the cached results of its methods. Sweeps and the fuzzer
 /// load thousands of scenarios.
@@ -209,13 +209,13 @@ fn entries(value: &'static Value) -> impl Iterator<Item = (&'static str, &'stati
 
 impl SchemaNode {
     /// Returns the schema of the top level of a scenario.
-    pub(crate) fn root() -> Self {
+    pub fn root() -> Self {
         static ROOT: LazyLock<Node> = LazyLock::new(|| Node::new(DERIVED.as_value()));
         Self(&ROOT)
     }
 
     /// Returns the schema of one table of a top-level section.
-    pub(crate) fn section(name: &str) -> Self {
+    pub fn section(name: &str) -> Self {
         let schema = Self::root()
             .key(name)
             .expect("the section is a top-level key");
@@ -237,7 +237,7 @@ impl SchemaNode {
     }
 
     /// Returns the value of a keyword, or null.
-    pub(crate) fn get(self, keyword: &str) -> &'static Value {
+    pub fn get(self, keyword: &str) -> &'static Value {
         find(&self.0.keywords, keyword).map_or(&Value::Null, |value| value)
     }
 
@@ -256,7 +256,7 @@ impl SchemaNode {
     }
 
     /// Whether the value may have this JSON type.
-    pub(crate) fn has_type(self, json_type: &str) -> bool {
+    pub fn has_type(self, json_type: &str) -> bool {
         match self.get("type") {
             Value::Array(types) => types.iter().any(|name| name == json_type),
             name => name == json_type,
@@ -280,7 +280,7 @@ impl SchemaNode {
     }
 
     /// Returns the schema of one key of this table.
-    pub(crate) fn key(self, name: &str) -> Option<Self> {
+    pub fn key(self, name: &str) -> Option<Self> {
         let keys = self.0.keys.get_or_init(|| {
             entries(self.get("properties"))
                 .map(|(name, value)| (name, Node::new(value)))
@@ -290,7 +290,7 @@ impl SchemaNode {
     }
 
     /// Returns the keys of a table: the required ones, then the others in alphabetical order.
-    pub(crate) fn key_names(self) -> &'static [&'static str] {
+    pub fn key_names(self) -> &'static [&'static str] {
         self.0.key_names.get_or_init(|| {
             let required = self.strings("required");
             let all = entries(self.get("properties")).map(|(name, _)| name);
@@ -317,7 +317,7 @@ impl SchemaNode {
     }
 
     /// Returns the accepted names of an enumeration; empty for other values.
-    pub(crate) fn choices(self) -> &'static [&'static str] {
+    pub fn choices(self) -> &'static [&'static str] {
         self.0.choices.get_or_init(|| {
             self.variants()
                 .map(|variant| variant.text("const"))
@@ -379,7 +379,7 @@ impl SchemaNode {
     }
 
     /// Describes the accepted values as a phrase.
-    pub(crate) fn accepts(self) -> String {
+    pub fn accepts(self) -> String {
         let range = match (self.get("minimum").as_f64(), self.get("maximum").as_f64()) {
             (Some(min), Some(max)) if *self.get("maximum") != i64::MAX => {
                 format!(" from {min} to {max}")
