@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use isrlab_logs::Logs;
-use isrlab_reports::document;
 use isrlab_runner::folder::{CommandKind, Manifest};
 use isrlab_runner::{ExitCode, quoted};
 use itertools::Itertools;
@@ -54,7 +53,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             args.overwrite.in_folder(Some(folder)),
         )?;
 
-        document::write_logs_files(&logs, |name| folder.add(name))?;
+        isrlab_log_reports::write_files(&logs, |name| folder.add(name))?;
         folder.finish(code)?;
         output::note(&format!(
             "Wrote the CSV files and report.html to {}",
@@ -62,7 +61,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         ));
     }
 
-    let document = document::logs(&logs);
+    let document = isrlab_log_reports::document(&logs);
     let text = match args.format {
         Format::Text if args.verbose => document.verbose_text(),
         format => format.render(&document),

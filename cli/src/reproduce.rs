@@ -9,15 +9,14 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_logs::Period;
-use isrlab_reports::table::{Identity, RunTables, write_checks, write_logs_tables};
-use isrlab_reports::{document, figure};
+use isrlab_reports::table::{Identity, RunTables, write_checks};
 use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
-use isrlab_runner::{
-    ExitCode, Plan, PlanResults, Reproduction, RunError, RunRecord, Stop, options,
-};
+use isrlab_runner::{ExitCode, Plan, PlanResults, RunError, RunRecord, Stop, options};
 use isrlab_scenarios::{ByDefault, OutsideFiles, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
-use isrlab_validation::{self as real, Build, Kafka, Phase, RealRun, RequiredEvents, RunControl};
+use isrlab_validation::{
+    self as real, Build, Kafka, Phase, RealRun, Reproduction, RequiredEvents, RunControl,
+};
 use serde_json::json;
 
 use crate::args::OutputOptions;
@@ -196,13 +195,13 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     }
 
     let figures: Vec<_> = worst
-        .and_then(|run| figure::observed(&run.logs))
+        .and_then(|run| isrlab_log_reports::timeline(&run.logs))
         .into_iter()
         .collect();
     // List the page before it is built, so that the document sees all files of the folder.
     folder.add(REPORT_FILE)?;
     let build_document = |results: &PlanResults, folder: &Folder| {
-        let mut document = document::reproduction(results, &reproduction, &figures, Some(folder));
+        let mut document = real::reproduction(results, &reproduction, &figures, Some(folder));
         document.notes = output::input_notes();
         document.link_files(&folder.manifest.files);
         document
@@ -299,9 +298,9 @@ fn write_run(run: &mut RealRun, plan: &Plan, folder: &Path) -> Result<(), RunErr
         last_ms: run.start_ms + plan.scenario.duration().as_millis() as i64,
     });
 
-    write_logs_tables(&run.logs, |name| Ok(folder.join(name)))?;
+    isrlab_log_reports::write_tables(&run.logs, |name| Ok(folder.join(name)))?;
     let mut files: Vec<(String, Vec<u8>)> = Vec::new();
-    let timeline = figure::observed(&run.logs).map(|figure| figure.svg_file());
+    let timeline = isrlab_log_reports::timeline(&run.logs).map(|figure| figure.svg_file());
     files.extend(timeline.map(|(name, svg)| (name, svg.into())));
     files.push(("recording.json".into(), run.recording.to_json().into()));
     files.push(("offsets.csv".into(), run.offsets.clone().into()));

@@ -1,9 +1,7 @@
 //! Grouping that keeps the input order, so that output is deterministic.
 
 /// Groups values by key, in order of first appearance. The search is linear, so keys need not be hashable.
-pub(crate) fn grouped<K: PartialEq, V>(
-    pairs: impl IntoIterator<Item = (K, V)>,
-) -> Vec<(K, Vec<V>)> {
+pub fn grouped<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
     grouped_by(pairs, K::eq)
 }
 

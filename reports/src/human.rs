@@ -65,7 +65,7 @@ pub(crate) fn measured(ms: f64) -> String {
 }
 
 /// Formats a length of virtual time like [`duration`].
-pub(crate) fn length(time: SimDuration) -> String {
+pub fn length(time: SimDuration) -> String {
     duration(ms(time.as_nanos()))
 }
 

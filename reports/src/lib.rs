@@ -17,6 +17,8 @@
 //! | [`trace`] | every event in a part of one run |
 //! | [`versions`] | the reference page about Kafka versions |
 //!
+//! The tools and the model checker have reports of their own, which they build from [`document`] and [`figure`].
+//!
 //! The same scenario, seed and version give the same bytes with any number of
 //! threads. No output contains a wall-clock time.
 //!
@@ -42,3 +44,6 @@ mod threshold;
 pub mod trace;
 pub mod versions;
 mod wording;
+
+pub use group::grouped;
+pub use wording::label;

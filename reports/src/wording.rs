@@ -21,7 +21,7 @@ use itertools::Itertools;
 use crate::human;
 
 /// Returns the name in reports of a metric or a share of runs.
-pub(crate) fn label(statistic: Statistic) -> &'static str {
+pub fn label(statistic: Statistic) -> &'static str {
     match statistic {
         Statistic::Metric(id) => id.metric().label,
         Statistic::Share(share) => share.label,

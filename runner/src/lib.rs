@@ -18,12 +18,12 @@ pub use execution::budget::Budget;
 pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
 pub use execution::effects::{Effect, EffectKind, KeyStep, RANKED_KEYS_MIN};
+pub use execution::evaluate::of_expectation;
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{Cell, FaultDimension, Find, Plan, RestoredPlan, Seeds, options, quoted};
 pub use execution::ranking::{
     Damage, Explained, MainViolation, RankedRun, Ranking, RankingRow, Reason,
 };
-pub use execution::real::{Disturbance, PredictionRow, Reproduction};
 pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};
 pub use execution::rounds::Rounds;
 pub use execution::run::{

@@ -253,7 +253,7 @@ class Package(unittest.TestCase):
 
     def test_logs_are_read(self):
         result = isrlab.logs(
-            Path(__file__).parents[3] / "reports/tests/logs/cases/time-slashes.log"
+            Path(__file__).parents[3] / "kafka/logs/reports/tests/logs/cases/time-slashes.log"
         )
         self.assertIn("1 ISR removal and 1 ISR addition", result.summary[0])
         self.assertEqual(set(result.table("isr_changes")["change"]), {"shrink", "expand"})

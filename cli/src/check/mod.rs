@@ -16,11 +16,9 @@ pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
 use isrlab_checker::{PropertyKind, Verdict};
+use isrlab_model_reports::{CheckView, Detail, counterexample_text, document, page, results_csv};
 use isrlab_models::check::{ModelCell, ModelCheckResults, SearchProgress};
 use isrlab_models::{CheckError, ModelRequest};
-use isrlab_reports::document::check::{
-    CheckView, Detail, counterexample_text, document, page, results_csv,
-};
 use isrlab_reports::document::play_command;
 use isrlab_runner::folder::{
     AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,

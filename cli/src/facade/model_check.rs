@@ -1,7 +1,7 @@
 //! The library's counterpart of `isrlab check`: it searches the built-in models, and returns their results.
 
 use isrlab_checker::{Limits, Report};
-use isrlab_reports::document::check::{Detail, counterexample_text};
+use isrlab_model_reports::{Detail, counterexample_text};
 use isrlab_runner::{CheckTotal, Gate, Outcome};
 
 use super::error::Error;

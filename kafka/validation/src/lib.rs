@@ -6,6 +6,7 @@
 //!
 //! The code that runs real brokers is called the *harness*. Before the scenario starts, its clients send records that
 //! do not count: the *warm-up*. Afterwards, [`RequiredEvents`] judges whether the run has tested its scenario.
+//! [`reproduction`] builds the report.
 
 mod build;
 mod cards;
@@ -18,6 +19,7 @@ mod download;
 mod driver;
 mod effects;
 mod error;
+mod evaluate;
 mod faults;
 mod history;
 mod kafka;
@@ -30,6 +32,7 @@ mod process;
 mod proxy;
 mod recorder;
 pub mod recording;
+mod report;
 mod run;
 mod segments;
 mod verdict;
@@ -41,10 +44,12 @@ pub use clients::Clients;
 pub use cluster::{RealCluster, format_log_dir};
 pub use effects::{FaultResult, FaultStatus};
 pub use error::{Error, Result};
+pub use evaluate::{Disturbance, evaluate};
 pub use kafka::Kafka;
 pub use plan::RealRunPlan;
 pub use process::{Phase, RunControl};
 pub use recording::Action;
+pub use report::{Reproduction, reproduction};
 pub use run::{RealRun, record};
 pub use verdict::RequiredEvents;
 

@@ -11,8 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_protocol::properties::Observability;
 use isrlab_runner::{
-    Cell, Check, Disturbance, Fact, Gap, Observation, Observed, RunError, RunRecord, Status,
-    simulate,
+    Cell, Check, Fact, Gap, Observation, Observed, RunError, RunRecord, Status, simulate,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, Change, Event, Observer, PartitionIndex};
@@ -21,6 +20,7 @@ use isrlab_sim::spec::{ClusterSpec, TimerPhases};
 use isrlab_sim::summary::RunSummary;
 
 use crate::compare::exited_broker;
+use crate::evaluate::{Disturbance, evaluate};
 use crate::metadata::{PartitionMetadata, RecordedPartitionState};
 use crate::network::adapt_to_harness;
 use crate::{FaultStatus, RealRun};
@@ -220,7 +220,7 @@ impl<'a> RequiredEvents<'a> {
         } else {
             Disturbance::LimitsAndRecovery
         };
-        let mut record = RunRecord::real(self.cell, summary, disturbance);
+        let mut record = evaluate(self.cell, summary, disturbance);
 
         // Only a run without a violation must show that it could have had one.
         let mut untested = Vec::new();

@@ -8,14 +8,7 @@
 //! To add a section, write a function that returns its blocks and add it to the document's list of sections.
 //! Empty blocks and sections are dropped.
 
-#[cfg(not(target_family = "wasm"))]
-pub mod check;
-#[cfg(not(target_family = "wasm"))]
-mod counterexample;
 pub mod html;
-mod logs;
-#[cfg(not(target_family = "wasm"))]
-mod property_table;
 mod repetition;
 mod runs;
 mod shrink;
@@ -26,12 +19,13 @@ mod verdict;
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::{Outcome, quoted};
-pub use logs::{logs, write_logs_files};
 use maud::{Markup, html};
-pub use runs::{replay, replay_command, reproduction, search, sweep, worst};
+pub use runs::{ExternalRuns, replay, replay_command, search, sweep, worst};
 use serde_json::Value;
 pub use shrink::shrink;
-use table::{Table, TableBuilder, TableCell};
+use table::Table;
+pub use table::{TableBuilder, TableCell};
+pub use text::{WIDTH, wrap, wrapped_lines};
 use verdict::Entry;
 pub use verdict::{Headline, Mark};
 
@@ -47,7 +41,7 @@ pub struct Document {
     /// What ran, such as `kafka-4.4, 120 s of virtual time, seed 1`.
     scope: String,
     /// The sentences that sum up the tables of `check`, `logs` and `shrink`. They precede the sections.
-    summary: Vec<String>,
+    pub summary: Vec<String>,
     /// The most telling figure. The page shows it below the checks.
     figure: Option<Block>,
     /// The sections, in the order in which they are shown.
@@ -73,12 +67,13 @@ pub struct Section {
     title: String,
     /// Whether terminal text shows the title. By default, the headers of a leading table replace it.
     has_title_in_text: bool,
-    blocks: Vec<Block>,
+    /// The content, from top to bottom.
+    pub blocks: Vec<Block>,
 }
 
 impl Section {
     /// Creates a section from the blocks that are not empty.
-    fn new(id: &'static str, title: &str, blocks: impl IntoIterator<Item = Block>) -> Self {
+    pub fn new(id: &'static str, title: &str, blocks: impl IntoIterator<Item = Block>) -> Self {
         let blocks: Vec<_> = blocks
             .into_iter()
             .filter(|block| !block.is_empty())
@@ -93,7 +88,7 @@ impl Section {
     }
 
     /// Creates a section that has no title, and is not on the page.
-    fn terminal_only(blocks: impl IntoIterator<Item = Block>) -> Self {
+    pub fn terminal_only(blocks: impl IntoIterator<Item = Block>) -> Self {
         Self::new("", "", blocks)
     }
 
@@ -102,7 +97,7 @@ impl Section {
     }
 
     /// Shows the section on the page, and in the terminal only with `--verbose`.
-    fn verbose(mut self) -> Self {
+    pub fn verbose(mut self) -> Self {
         if !self.blocks.is_empty() {
             self.blocks = vec![Block::Verbose(self.blocks)];
         }
@@ -110,20 +105,20 @@ impl Section {
     }
 
     /// Shows the title in terminal text, even above a table.
-    fn with_title_in_text(mut self) -> Self {
+    pub fn with_title_in_text(mut self) -> Self {
         self.has_title_in_text = true;
         self
     }
 
     /// Shows the title only on the page.
-    fn without_title_in_text(mut self) -> Self {
+    pub fn without_title_in_text(mut self) -> Self {
         self.has_title_in_text = false;
         self
     }
 }
 
 /// Drops the sections that have no blocks.
-fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
+pub fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
     sections
         .into_iter()
         .filter(|section| !section.blocks.is_empty())
@@ -131,12 +126,14 @@ fn non_empty(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
 }
 
 /// One piece of a section. `text.rs` and `html.rs` render each variant.
-enum Block {
+pub enum Block {
     /// A paragraph, which the terminal indents.
     Text(String),
     /// A remark on the block above it.
     Note(String),
+    /// A table from a [`TableBuilder`].
     Table(Table),
+    /// A list.
     Items(Vec<Item>),
     /// Content with its own layout, as terminal text and as HTML. Either may be empty.
     Rendered(String, Markup),
@@ -151,30 +148,33 @@ enum Block {
 }
 
 impl Block {
-    fn text(text: impl Into<String>) -> Self {
+    /// Creates a [`Block::Text`].
+    pub fn text(text: impl Into<String>) -> Self {
         Block::Text(text.into())
     }
 
-    fn note(text: impl Into<String>) -> Self {
+    /// Creates a [`Block::Note`].
+    pub fn note(text: impl Into<String>) -> Self {
         Block::Note(text.into())
     }
 
-    fn items(items: impl IntoIterator<Item = Item>) -> Self {
+    /// Creates a [`Block::Items`].
+    pub fn items(items: impl IntoIterator<Item = Item>) -> Self {
         Block::Items(items.into_iter().collect())
     }
 
     /// Wraps finished text, which the page omits.
-    fn terminal_only(text: String) -> Self {
+    pub fn terminal_only(text: String) -> Self {
         Block::Rendered(text, Markup::default())
     }
 
     /// Wraps finished HTML, which the terminal omits.
-    fn page_only(markup: Markup) -> Self {
+    pub fn page_only(markup: Markup) -> Self {
         Block::Rendered(String::new(), markup)
     }
 
     /// Lists pairs of a name and a value.
-    fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
+    pub fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
         let pairs: Vec<(String, String)> = pairs
             .into_iter()
             .map(|(name, value)| (name.into(), value))
@@ -192,7 +192,7 @@ impl Block {
     }
 
     /// Shows a shell command or a file for the reader to copy. `label` may be empty.
-    fn command(label: &str, command: &str) -> Self {
+    pub fn command(label: &str, command: &str) -> Self {
         let text = match label {
             "" => format!("  {command}\n"),
             _ => format!("  {label}\n    {command}\n"),
@@ -201,11 +201,12 @@ impl Block {
     }
 
     /// Omits blocks from terminal text.
-    fn on_page(blocks: impl IntoIterator<Item = Block>) -> Self {
+    pub fn on_page(blocks: impl IntoIterator<Item = Block>) -> Self {
         Block::page_only(html! { @for block in blocks { @if !block.is_empty() { (block) } } })
     }
 
-    fn verbose(blocks: impl IntoIterator<Item = Block>) -> Self {
+    /// Creates a [`Block::Verbose`] from the blocks that are not empty.
+    pub fn verbose(blocks: impl IntoIterator<Item = Block>) -> Self {
         Block::Verbose(
             blocks
                 .into_iter()
@@ -252,21 +253,13 @@ impl Block {
         blocks
     }
 
-    fn brief(block: Block) -> Self {
+    /// Creates a [`Block::Brief`].
+    pub fn brief(block: Block) -> Self {
         Block::Brief(Box::new(block))
     }
 
-    /// Suggests a command in the terminal: `Next, PURPOSE: COMMAND`. The command is never wrapped.
-    #[cfg(not(target_family = "wasm"))]
-    fn next(purpose: &str, command: &str) -> Self {
-        let mut line = format!("Next, {purpose}: {command}");
-        if line.chars().count() > text::WIDTH {
-            line = format!("Next, {purpose}:\n  {command}");
-        }
-        Block::terminal_only(line + "\n")
-    }
-
-    fn collapsed(title: impl Into<String>, blocks: impl IntoIterator<Item = Block>) -> Self {
+    /// Creates a [`Block::Collapsed`].
+    pub fn collapsed(title: impl Into<String>, blocks: impl IntoIterator<Item = Block>) -> Self {
         Block::Collapsed(title.into(), blocks.into_iter().collect())
     }
 
@@ -285,7 +278,7 @@ impl Block {
 }
 
 /// An entry of a list.
-struct Item {
+pub struct Item {
     mark: Mark,
     text: String,
     /// Further lines, which are shown below `text`.
@@ -293,7 +286,8 @@ struct Item {
 }
 
 impl Item {
-    fn new(mark: Mark, text: String, details: Vec<String>) -> Self {
+    /// Creates an entry. `details` are further lines below `text`.
+    pub fn new(mark: Mark, text: String, details: Vec<String>) -> Self {
         Item {
             mark,
             text,
@@ -303,6 +297,16 @@ impl Item {
 }
 
 impl Document {
+    /// Starts a document without checks. `kind` is the command, and `scope` says what it ran or read.
+    pub fn new(kind: &'static str, name: String, scope: String) -> Self {
+        Document {
+            kind,
+            name,
+            scope,
+            ..Document::default()
+        }
+    }
+
     /// Returns `data`, with the verdict, the summary, the notes and the terminal text.
     pub fn json(&self) -> Value {
         let mut data = self.data.clone();

@@ -7,13 +7,13 @@ use crate::human;
 
 /// A finished table. [`TableBuilder`] creates it.
 #[derive(Default)]
-pub(crate) struct Table {
+pub struct Table {
     /// The name that screen readers announce. It is not displayed.
-    pub caption: String,
+    pub(crate) caption: String,
     /// The heading above all columns of numbers, such as the key whose values they are; may be empty.
-    pub numbers_heading: String,
+    pub(crate) numbers_heading: String,
     /// The columns from left to right. All have the same number of cells.
-    pub columns: Vec<Column>,
+    pub(crate) columns: Vec<Column>,
 }
 
 /// A header and the cells below it.
@@ -28,7 +28,8 @@ pub(crate) struct Column {
 
 /// The content of one row in one column.
 #[derive(Clone, Default, PartialEq)]
-pub(crate) struct TableCell {
+pub struct TableCell {
+    /// The content; may be empty.
     pub text: String,
     /// A second line, shown only in HTML.
     pub subtext: String,
@@ -49,7 +50,7 @@ impl<T: Into<String>> From<T> for TableCell {
 
 impl TableCell {
     /// Shows `value` in the given format, or a dash for `None`.
-    pub(crate) fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
+    pub fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
         TableCell {
             value,
             ..value.map_or("–".into(), format).into()
@@ -62,7 +63,7 @@ impl TableCell {
     }
 
     /// Shows a count with separators, such as `1,200`.
-    pub(crate) fn count(count: impl AsPrimitive<f64>) -> Self {
+    pub fn count(count: impl AsPrimitive<f64>) -> Self {
         TableCell::number(Some(count.as_()), human::count)
     }
 }
@@ -74,13 +75,14 @@ impl Table {
 }
 
 /// Builds a table that has one row for each `R`.
-pub(crate) struct TableBuilder<R> {
+pub struct TableBuilder<R> {
     rows: Vec<R>,
-    pub table: Table,
+    pub(crate) table: Table,
 }
 
 impl<R> TableBuilder<R> {
-    pub(crate) fn new(caption: &str, rows: impl IntoIterator<Item = R>) -> Self {
+    /// Starts a table without columns. Only screen readers announce the `caption`.
+    pub fn new(caption: &str, rows: impl IntoIterator<Item = R>) -> Self {
         TableBuilder {
             rows: rows.into_iter().collect(),
             table: Table {
@@ -91,11 +93,7 @@ impl<R> TableBuilder<R> {
     }
 
     /// Adds a column of text.
-    pub(crate) fn text<C: Into<TableCell>>(
-        &mut self,
-        title: &str,
-        cell: impl Fn(&R) -> C,
-    ) -> &mut Self {
+    pub fn text<C: Into<TableCell>>(&mut self, title: &str, cell: impl Fn(&R) -> C) -> &mut Self {
         let cells = self.rows.iter().map(|row| cell(row).into()).collect();
         self.table.columns.push(Column {
             title: title.into(),
@@ -107,13 +105,13 @@ impl<R> TableBuilder<R> {
     }
 
     /// Adds a column of numbers.
-    pub(crate) fn number(&mut self, title: &str, cell: impl Fn(&R) -> TableCell) -> &mut Self {
+    pub fn number(&mut self, title: &str, cell: impl Fn(&R) -> TableCell) -> &mut Self {
         self.text(title, cell).last_column().is_number = true;
         self
     }
 
     /// Sets the tooltip of the column that was added last.
-    pub(crate) fn help(&mut self, help: &str) -> &mut Self {
+    pub fn help(&mut self, help: &str) -> &mut Self {
         self.last_column().help = help.into();
         self
     }
@@ -123,7 +121,7 @@ impl<R> TableBuilder<R> {
     }
 
     /// Removes the number columns that are 0 or empty in every row.
-    pub(crate) fn remove_zero_columns(&mut self) {
+    pub fn remove_zero_columns(&mut self) {
         let is_set = |cell: &TableCell| cell.value.is_some_and(|value| value != 0.0);
         self.table
             .columns
@@ -131,7 +129,7 @@ impl<R> TableBuilder<R> {
     }
 
     /// Returns the table as a block, and leaves the builder without columns.
-    pub(crate) fn build(&mut self) -> Block {
+    pub fn build(&mut self) -> Block {
         Block::Table(std::mem::take(&mut self.table))
     }
 }

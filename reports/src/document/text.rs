@@ -13,7 +13,7 @@ use super::{Block, Document, Entry, Item, Section, Table};
 use crate::explanation::Label;
 
 /// The maximum line width. Only commands, names and paths may exceed it.
-pub(super) const WIDTH: usize = 100;
+pub const WIDTH: usize = 100;
 /// A wide table is split rather than wrapped into columns narrower than this.
 const WRAPPED_WIDTH_MIN: usize = 20;
 /// The space between two columns of a table.
@@ -342,7 +342,7 @@ fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> 
 }
 
 /// Wraps a paragraph at [`WIDTH`]. The first line is indented by `indent` spaces, the others by `hanging_indent`.
-pub(super) fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
+pub fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
     let first = " ".repeat(indent);
     let others = " ".repeat(hanging_indent);
     let options = Options::new(WIDTH)
@@ -353,7 +353,7 @@ pub(super) fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
 }
 
 /// Wraps `text` into lines. It never breaks a line at a hyphen, or between a number and its unit.
-pub(super) fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
+pub fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
     const NO_BREAK_SPACE: &str = "\u{a0}";
 
     // Tie each unit to the word before it. `coalesce` merges two neighbours if the closure returns `Ok`.

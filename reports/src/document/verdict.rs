@@ -98,16 +98,16 @@ pub struct Headline {
     /// Whether the command expected nothing, so that it cannot pass.
     pub(super) is_exploration: bool,
     /// The number of warnings. Only a pass shows it.
-    pub(super) warnings: usize,
+    pub warnings: usize,
     /// What failed, or what a pass showed, as a clause; may be empty.
-    pub(super) reason: String,
+    pub reason: String,
     /// Sentences that follow the reason; may be empty.
-    pub(super) remarks: Vec<String>,
+    pub remarks: Vec<String>,
 }
 
 impl Headline {
     /// Creates a verdict without warnings. `reason` may be empty.
-    pub(super) fn new(outcome: Outcome, reason: impl Into<String>) -> Self {
+    pub fn new(outcome: Outcome, reason: impl Into<String>) -> Self {
         let reason = match outcome {
             Outcome::Bug => "this is a bug in isrlab, so do not trust these results".to_owned(),
             Outcome::NothingRan => "nothing ran".to_owned(),

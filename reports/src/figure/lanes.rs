@@ -51,7 +51,7 @@ pub(crate) fn bars(
 ///
 /// `brokers` has the broker of each replica, and `down` the periods in which it was down. The legend calls those
 /// `down_name`. The periods of `trouble` get an extra lane called `trouble_name`, if there are any.
-pub(crate) fn lanes(
+pub fn lanes(
     brokers: &[i32],
     history: &PartitionHistory,
     (down_name, down): (&str, &[Vec<Extent>]),
@@ -150,7 +150,7 @@ pub(super) fn add_losses(row: &mut FigureRow, losses: &[&LostRecords], end: f64)
 }
 
 /// Returns the periods in which a step function has the value `wanted`. The times of `steps` are nanoseconds.
-pub(super) fn periods_with<T: PartialEq>(steps: &[(u64, T)], wanted: T, end: f64) -> Vec<Extent> {
+pub fn periods_with<T: PartialEq>(steps: &[(u64, T)], wanted: T, end: f64) -> Vec<Extent> {
     let states = steps.iter().map(|(at, value)| (ms(*at), *value == wanted));
     spans_where(states, end)
 }

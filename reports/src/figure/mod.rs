@@ -5,7 +5,7 @@
 //! `of_replay`.
 
 mod chart;
-mod downtime;
+pub mod downtime;
 mod effects;
 mod hover;
 mod lag;
@@ -26,9 +26,12 @@ pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
 use isrlab_runner::{Plan, PlanResults};
 use isrlab_sim::summary::metric::MetricId;
-pub use model::{Data, ErrorBar, Extent, Figure, FigureRow, Marker, Panel, Point, Series};
+pub use lanes::{lanes, periods_with};
+pub use model::{
+    Data, ErrorBar, Extent, Figure, FigureRow, Marker, Panel, Point, Series, by_start,
+};
 pub use overview::slider;
-pub use timeline::observed;
+pub use timeline::history_panels;
 
 use crate::grid::Grid;
 use crate::run_log::{Details, RunDetails};

@@ -289,7 +289,7 @@ impl FigureRow {
 pub(crate) const ALL: Extent = (f64::MIN, f64::MAX);
 
 /// Orders two ranges by their start.
-pub(super) fn by_start((start, _): &Extent, (other_start, _): &Extent) -> Ordering {
+pub fn by_start((start, _): &Extent, (other_start, _): &Extent) -> Ordering {
     start.total_cmp(other_start)
 }
 

@@ -1,25 +1,23 @@
 //! The timeline of partitions: their leaders, their ISR, their losses, and the lag of their followers.
 //!
 //! A cluster can have far more partitions than a figure has panels. So the partitions are ranked by what happened
-//! to them, and one panel stands for each group of similar ones. [`figure`] draws a replay, and [`observed()`]
-//! draws the logs of a real cluster.
+//! to them, and one panel stands for each group of similar ones. [`figure`] draws a replay.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use isrlab_logs::{Logs, NO_LEADER, format_time};
 use isrlab_protocol::{IsrProfile, TimeMs};
 use isrlab_sim::event::ReplicaSample;
 use itertools::Itertools;
 
-use super::downtime::{self, PAUSED, STOPPED, without};
-use super::lanes::{add_losses, lanes, periods_with};
-use super::model::{Data, Figure, FigureRow, INK, Panel, Series, by_start};
+use super::downtime::{self, PAUSED, STOPPED};
+use super::lanes::{add_losses, lanes};
+use super::model::{Data, Figure, FigureRow, INK, Panel, Series};
 use super::replay::{self, BY_NAME, PANELS_MAX, STYLES};
 use super::scale::Scale;
 use crate::human::{self, counted, ms};
-use crate::run_log::{Details, PartitionHistory, RunDetails, observed};
+use crate::run_log::{Details, PartitionHistory, RunDetails};
 
 const ISR: &str =
     "The ISR is the set of in-sync replicas. A write with acks=all waits for all of them.";
@@ -157,89 +155,31 @@ pub(crate) fn figure(details: &Details) -> Option<Figure> {
     Some(figure)
 }
 
-/// Draws the timeline of a real cluster. Returns `None` if no partition changed, or if the logs span no time.
-pub fn observed(logs: &Logs) -> Option<Figure> {
-    let period = logs.input.period?;
-    let partitions = &logs.history.partitions;
-    let end = observed::since_start(logs, period.last_ms).filter(|&end| end > 0)?;
-    let (brokers, histories) = observed::partitions(logs);
-
-    let ranked = (0..histories.len())
-        .filter(|&index| histories[index].changes() > 0 && !brokers[index].is_empty())
-        .sorted_by_key(|&index| (Reverse(histories[index].changes()), &partitions[index].name));
-    let affected = counted(ranked.len(), "partition");
+/// Builds the panels of a timeline that has only `histories`, up to `end_ns`: one for each group of similar partitions.
+///
+/// `ranked` has the indexes of the partitions, the most important first. Two with different `kind`s are never similar.
+/// `draw` returns the name and the [`lanes`] of a partition.
+pub fn history_panels<K: Ord>(
+    histories: &[PartitionHistory],
+    ranked: impl Iterator<Item = usize>,
+    end_ns: u64,
+    kind: impl Fn(&PartitionHistory) -> K,
+    draw: impl Fn(usize) -> (String, FigureRow),
+) -> Vec<Panel> {
     let similar = groups(ranked, |index| {
         let history = &histories[index];
-        let was_offline = history
-            .leaders
-            .iter()
-            .any(|&(_, leader)| leader == Some(NO_LEADER));
-        (Shape::of(history, end), was_offline)
+        (Shape::of(history, end_ns), kind(history))
     });
-
-    let shown = similar.iter().take(PANELS_MAX);
-    let panels: Vec<_> = shown
-        .map(|&Group { first, size }| Panel {
-            title: title(&partitions[first].name, size),
+    let panel = |&Group { first, size }| {
+        let (name, row) = draw(first);
+        Panel {
+            title: title(name, size),
             summary: summary(&histories[first], ""),
-            rows: vec![logged_lanes(
-                logs,
-                &brokers[first],
-                &histories[first],
-                ms(end),
-            )],
+            rows: vec![row],
             ..Panel::default()
-        })
-        .collect();
-    if panels.is_empty() {
-        return None;
-    }
-
-    Some(Figure {
-        name: "timeline".into(),
-        title: "Leaders and ISR in the logs".into(),
-        x_title: format!("time since {}", format_time(period.first_ms)),
-        x_range: (0.0, ms(end)),
-        caption: vec![
-            format!("The figure shows {} of {affected} whose leader or ISR changed.", panels.len()),
-            "A fenced broker has lost its session with the controller.".into(),
-"Each change is drawn at the first log line that shows it, so it may have happened earlier.".into(),
-        ],
-        panels,
-        ..Figure::default()
-    })
-}
-
-/// Builds the lanes of a real partition, up to `end` in milliseconds.
-/// Logs do not show what producers experienced, so the last lane has the time without a leader.
-fn logged_lanes(logs: &Logs, brokers: &[i32], history: &PartitionHistory, end: f64) -> FigureRow {
-    let led_by = |broker: i32| periods_with(&history.leaders, Some(broker), end);
-
-    // A partition also has no leader while its elected one is down.
-    let mut leaderless = led_by(NO_LEADER);
-    let mut down = Vec::new();
-    for (slot, &broker) in brokers.iter().enumerate() {
-        let periods = downtime::logged(logs, history, slot, broker, end);
-        let running = without(vec![(0.0, end)], &periods);
-        leaderless.extend(without(led_by(broker), &running));
-        down.push(periods);
-    }
-
-    leaderless.sort_by(by_start);
-    let adjacent = leaderless.chunk_by(|(_, until), (next_from, _)| until == next_from);
-    let leaderless = adjacent.map(|parts| {
-        let (from, _) = parts[0];
-        let (_, until) = parts[parts.len() - 1];
-        (from, until)
-    });
-
-    lanes(
-        brokers,
-        history,
-        ("down or fenced", &down),
-        ("no leader", leaderless.collect()),
-        end,
-    )
+        }
+    };
+    similar.iter().take(PANELS_MAX).map(panel).collect()
 }
 
 /// The outline of a partition's history. Similar partitions have the same one.

@@ -1,7 +1,7 @@
 //! What happened in one run, in bounded memory. Incidents, figures and stories are functions of a [`RunLog`].
 //!
 //! - `log.rs` collects the events, with the help of `series.rs`, `writes.rs` and `downsampler.rs`.
-//! - `partition.rs` derives each partition's leaders, ISR and outages. `observed.rs` does that for real logs.
+//! - `partition.rs` derives each partition's leaders, ISR and outages.
 //! - `incidents.rs` finds the *episodes*, the periods of trouble in one partition, and groups those that are close
 //!   in time into *incidents*. `reasons.rs` explains them, with the help of `facts.rs` and `periods.rs`.
 //! - `details.rs` bundles all of this for a finished run.
@@ -12,7 +12,6 @@ mod episode;
 mod facts;
 mod incidents;
 mod log;
-pub(crate) mod observed;
 mod partition;
 mod periods;
 mod reasons;

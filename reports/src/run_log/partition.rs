@@ -64,7 +64,8 @@ pub struct PartitionHistory {
     /// The number of replicas removed from the ISR. `expands` counts those added.
     pub(crate) shrinks: u64,
     pub(crate) expands: u64,
-    pub(crate) elections: u64,
+    /// The number of elections.
+    pub elections: u64,
     pub(crate) first_shrink_ns: Option<u64>,
     /// The brokers that act as leader. Only used while the history is built.
     pub(super) acting: Vec<ActingLeader>,
@@ -168,7 +169,7 @@ impl PartitionHistory {
     }
 
     /// Counts a replica that joined or left the ISR.
-    pub(super) fn count(&mut self, at: Option<u64>, kind: IsrChangeKind) {
+    pub fn count(&mut self, at: Option<u64>, kind: IsrChangeKind) {
         match kind {
             IsrChangeKind::Expand => self.expands += 1,
             IsrChangeKind::Shrink => {

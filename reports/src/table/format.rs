@@ -97,7 +97,7 @@ pub(crate) fn columns(schema: &Value) -> Vec<ColumnDefinition> {
 }
 
 /// Writes the format of RFC 4180. Nested structs, tuples and lists are flattened.
-pub(crate) fn writer<W: Write>(target: W) -> csv::Writer<W> {
+pub fn writer<W: Write>(target: W) -> csv::Writer<W> {
     csv::WriterBuilder::new()
         .has_headers(false)
         .terminator(csv::Terminator::CRLF)

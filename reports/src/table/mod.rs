@@ -5,11 +5,11 @@
 //! The *identity* of a row is its leading fields, which name its run or sweep cell. A *cell* is one
 //! profile with one value of each varied key, over all seeds.
 
+mod changes;
 pub(crate) mod compare;
 mod events;
 mod files;
 pub(crate) mod format;
-mod logs;
 mod plan;
 mod reference;
 mod results;
@@ -17,8 +17,9 @@ mod run;
 mod thresholds;
 mod worst;
 
+pub use changes::{SerialisedChange, write_changes};
 pub use files::{EventFiles, RunTables, write_checks, write_differences, write_effects, write_map};
-pub use logs::write_logs_tables;
+pub use format::writer as csv_writer;
 pub use plan::Identity;
 pub use reference::output_reference;
 pub use thresholds::write_thresholds;

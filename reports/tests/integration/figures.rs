@@ -454,45 +454,6 @@ fn the_differences_in_table_text_and_figure_are_paired() {
 }
 
 #[test]
-fn the_lanes_of_logs_equal_their_table() {
-    let logs = isrlab_logs::Logs::read(&["tests/logs/recorded.log.gz".into()]).unwrap();
-    let csv = crate::logs::written(&logs, "isr_changes.csv");
-    let table: Vec<Record> = csv::Reader::from_reader(csv.as_bytes())
-        .deserialize()
-        .try_collect()
-        .unwrap();
-    let panel = &isrlab_reports::figure::observed(&logs).unwrap().panels[1];
-    assert_eq!(panel.title, "cr1x-0");
-    for (name, change) in [("leaves the ISR", "shrink"), ("joins the ISR", "expand")] {
-        let changes = select(
-            &table,
-            &[
-                ("topic", "cr1x"),
-                ("status", "confirmed"),
-                ("change", change),
-            ],
-        );
-        itertools::assert_equal(
-            points(&panel.rows[0], name)
-                .iter()
-                .map(|point| Some(point.0)),
-            changes.iter().map(|change| number(change, "time_ms")),
-        );
-    }
-}
-
-/// Broker 1 is fenced at 18.721 s. No line names another leader until 27.378 s.
-#[test]
-fn a_fenced_leader_does_not_lead_in_the_timeline_of_logs() {
-    let folder = "../kafka/validation/logs/4.4.0/unclean-election";
-    let logs = isrlab_logs::Logs::read(&[folder.into()]).unwrap();
-    let row = &isrlab_reports::figure::observed(&logs).unwrap().panels[0].rows[0];
-    assert_eq!(bars(row, "leader", 0.0).last().unwrap().1, 18_721.0);
-    assert_eq!(bars(row, "down or fenced", 1.0), [(9_843.0, 27_366.0)]);
-    assert_eq!(bars(row, "", 2.0), [(18_721.0, 27_378.0)]);
-}
-
-#[test]
 fn a_stop_is_drawn_until_the_broker_runs_again() {
     for fault in [
         "kind = 'power-loss'",

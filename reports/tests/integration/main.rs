@@ -1,4 +1,4 @@
-//! Tests of runs, tables, figures, documents, traces and the log reader.
+//! Tests of runs, tables, figures, documents and traces.
 
 mod capacity;
 mod common;
@@ -9,9 +9,7 @@ mod folders;
 mod fuzz;
 mod lag;
 mod latency;
-mod logs;
 mod narrator;
 mod ranking;
 mod results;
-mod saved_logs;
 mod sweep_tables;

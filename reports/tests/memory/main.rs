@@ -6,7 +6,6 @@ mod allocator;
 #[path = "../integration/common.rs"]
 mod common;
 mod inputs;
-mod logs;
 mod sweep;
 mod trace;
 

@@ -114,7 +114,7 @@ fn describe_absences(cell: &Cell, summary: &RunSummary) -> String {
 }
 
 /// Creates an observation about one of the scenario's expectations, with its sentence and its place.
-pub(crate) fn of_expectation(
+pub fn of_expectation(
     scenario: &Scenario,
     expectation: &Expectation,
     result: Observed,

@@ -230,7 +230,7 @@ pub struct RunRecord {
     pub(crate) longer_duration_s: Option<u64>,
     /// The parts of the simulator that the run used, and that were not compared with real Kafka.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) not_validated: BTreeSet<String>,
+    pub not_validated: BTreeSet<String>,
     /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<(String, u32)>,

@@ -35,8 +35,10 @@ fn a_halt_in_a_file_of_several_brokers_has_an_unknown_broker() {
 fn logs_fill_the_tables_of_a_replay() {
     let lab = Lab::new();
     let cases = [
-        include_str!("../../../../reports/tests/logs/cases/truncated-after-election.log"),
-        include_str!("../../../../reports/tests/logs/cases/rejoin-by-metadata.log"),
+        include_str!(
+            "../../../../kafka/logs/reports/tests/logs/cases/truncated-after-election.log"
+        ),
+        include_str!("../../../../kafka/logs/reports/tests/logs/cases/rejoin-by-metadata.log"),
         "[2026-12-27 06:13:11,048] INFO Fencing broker 2 because its session has timed out.",
     ];
     lab.write("server.log", cases.concat());

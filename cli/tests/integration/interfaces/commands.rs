@@ -9,7 +9,8 @@ fn each_command_runs() {
     lab.write("small.toml", SMALL);
     lab.write("failing.toml", format!("{SMALL}{failing}"));
     lab.write("module.wasm", "");
-    let log = include_str!("../../../../reports/tests/logs/cases/rejoin-by-metadata.log");
+    let log =
+        include_str!("../../../../kafka/logs/reports/tests/logs/cases/rejoin-by-metadata.log");
     lab.write("server.log", log);
     for (line, wanted) in [
         ("init", "mine.toml"),

@@ -1,13 +1,11 @@
 //! `isrlab reproduce` without Java.
 
-use isrlab_reports::document::reproduction;
 use isrlab_runner::folder::CommandKind;
-use isrlab_runner::{
-    CheckKind, Disturbance, Outcome, Plan, PlanResults, PredictionRow, Reproduction, RunRecord,
-    Sampling, Statistic, Stop, run,
-};
+use isrlab_runner::{CheckKind, Outcome, Plan, PlanResults, Sampling, Statistic, Stop, run};
 use isrlab_sim::event::{Cause, NoObserver};
+use isrlab_validation::compare::PredictionRow;
 use isrlab_validation::recording::Recording;
+use isrlab_validation::{Disturbance, Reproduction, evaluate, reproduction};
 
 use crate::common::{Got, Lab, unwrapped};
 
@@ -107,7 +105,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     for violation in &mut summary.history.violations {
         violation.cause = Cause::Unknown;
     }
-    let record = RunRecord::real(&cell, summary, Disturbance::None);
+    let record = evaluate(&cell, summary, Disturbance::None);
     let stop = Stop::Because("the harness failed".into());
     let results = PlanResults::of_real::<()>(&plan, String::new(), stop, [Ok(record)]).unwrap();
     assert_eq!(
@@ -141,7 +139,7 @@ fn expectations_for_other_profiles_give_one_note() {
     plan.kind = CommandKind::Reproduce;
     plan.strict = true;
     plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
-    let record = RunRecord::real(
+    let record = evaluate(
         &plan.prepare(0).unwrap(),
         Default::default(),
         Disturbance::None,

@@ -18,11 +18,11 @@ use std::sync::atomic::AtomicBool;
 
 pub use events::values;
 use isrlab_protocol::Profile;
-pub use isrlab_runner::PredictionRow;
 use isrlab_runner::parallel;
 use isrlab_scenarios::{RuleFile, Scenario};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::{BrokerSpec, ClusterSpec, FailoverCause, FaultEffect};
+use serde::Serialize;
 use serde_json::Value;
 pub(crate) use simulate::exited_broker;
 
@@ -40,6 +40,25 @@ const MARGIN: f64 = 0.15;
 const MARGIN_MIN_MS: f64 = 1_000.0;
 /// A row lists up to this many simulated texts.
 const TEXTS_MAX: usize = 3;
+
+/// One result of a real run beside its prediction.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct PredictionRow {
+    /// The name of the metric, if there is one.
+    /// The time of an event counts from the fault before it, which the name gives.
+    pub name: String,
+    /// A number, a text or `never`.
+    pub real: String,
+    /// The range of the seeds, or their distinct values.
+    pub simulated: String,
+    /// The width of the range as a share of its larger end, or the number of distinct values.
+    pub width: String,
+    /// Whether the real value matches the prediction. A number must be in the range, widened by 15 % and for times
+    /// by at least 1 s. Any other value must occur in a seed.
+    pub agrees: bool,
+    /// Whether the real run and all seeds have 0 or `none`.
+    pub is_trivial: bool,
+}
 
 /// The results of [`SEEDS`] simulations.
 pub struct Prediction {

@@ -222,7 +222,7 @@ fn decompress(bytes: &[u8]) -> String {
 /// Returns the logs of a run of `kafka-0.10` or `kafka-3.9`, if they are stored.
 fn converted_logs(name: &str) -> Option<Logs> {
     let all = decompress(include_bytes!(
-        "../../../../reports/tests/logs/recorded.log.gz"
+        "../../../logs/reports/tests/logs/recorded.log.gz"
     ));
     all.split_once(&format!("# {name}\n"))?
         .1

@@ -1,9 +1,12 @@
-//! The tables of `isrlab logs --out` take little memory beyond that of the logs.
+//! The tables of `isrlab logs --out` take little memory beyond that of the logs. This test has a binary of its own,
+//! because it counts the allocations of the whole process.
 
+#[allow(dead_code, reason = "the tests of the other reports use the rest")]
+#[path = "../../../../reports/tests/memory/allocator.rs"]
+mod allocator;
+
+use isrlab_log_reports::write_tables;
 use isrlab_logs::Logs;
-use isrlab_reports::table::write_logs_tables;
-
-use crate::{EXCLUSIVE, allocator};
 
 /// Returns the peak bytes for reading this many ISR changes, and the further ones for writing their tables.
 fn peaks(changes: usize) -> (usize, usize) {
@@ -22,14 +25,13 @@ fn peaks(changes: usize) -> (usize, usize) {
     std::fs::write(&file, (0..changes).map(line).collect::<String>()).unwrap();
 
     let (logs, reading) = allocator::peak_of(|| Logs::read(&[file]).unwrap());
-    let write = || write_logs_tables(&logs, |name| Ok(folder.path().join(name))).unwrap();
+    let write = || write_tables(&logs, |name| Ok(folder.path().join(name))).unwrap();
     let ((), writing) = allocator::peak_of(write);
     (reading, writing)
 }
 
 #[test]
 fn writing_grows_far_less_than_reading() {
-    let _lock = EXCLUSIVE.lock();
     let (reading_few, writing_few) = peaks(500);
     let (reading_many, writing_many) = peaks(2_500);
     assert!(

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use isrlab_log_reports::{document, write_files};
 use isrlab_logs::{IsrChangeStatus, Logs, MembershipChange};
-use isrlab_reports::document;
 use itertools::Itertools;
 
 fn read(text: &str) -> Logs {
@@ -20,7 +20,7 @@ pub(crate) fn read_bytes(bytes: &[u8]) -> Logs {
 /// Returns the content of one file of `--out`.
 pub(crate) fn written(logs: &Logs, file: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
-    document::write_logs_files(logs, |name| Ok(folder.path().join(name))).unwrap();
+    write_files(logs, |name| Ok(folder.path().join(name))).unwrap();
     std::fs::read_to_string(folder.path().join(file)).unwrap()
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn facts(logs: &Logs) -> String {
 /// Ignores the layout of the text.
 #[track_caller]
 pub(crate) fn assert_shows(logs: &Logs, parts: &[&str]) {
-    let text = document::logs(logs).verbose_text();
+    let text = document(logs).verbose_text();
     let words = text.split_whitespace().join(" ");
     for part in parts {
         assert!(words.contains(part), "no `{part}` in\n{text}");
@@ -348,7 +348,7 @@ fn a_missing_line_gives_an_implied_change() {
     let logs = read_lines(&[SHRINKS, UPDATED, SHRINKS, &format!("{UPDATED}0")]);
     assert_eq!(facts(&logs), "-3 +3 -3");
     assert_shows(&logs, &["1 change is only implied", "Repeated removals"]);
-    assert!(!document::logs(&logs).verbose_text().contains("slowest"));
+    assert!(!document(&logs).verbose_text().contains("slowest"));
 }
 
 #[test]
@@ -462,7 +462,7 @@ fn lines_without_times_are_counted_but_not_timed() {
     let logs = read(&flaps.repeat(2));
     assert_eq!(facts(&logs), "-2 +2 -2 +2:Written");
     assert_shows(&logs, &["4 lines with events have no date and time"]);
-    assert!(!document::logs(&logs).verbose_text().contains("together"));
+    assert!(!document(&logs).verbose_text().contains("together"));
 }
 
 #[test]

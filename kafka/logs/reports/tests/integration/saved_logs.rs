@@ -1,7 +1,7 @@
 //! Logs as Windows, Docker, Kubernetes, syslog and Log4j's JSON layouts save them, and the forms of their times.
 
+use isrlab_log_reports::document;
 use isrlab_logs::{Logs, TimeProblem, format_time, parse_time};
-use isrlab_reports::document;
 use itertools::Itertools;
 use serde_json::{Value, json};
 
@@ -87,7 +87,7 @@ fn utf16(text: &str) -> Vec<u8> {
 
 /// Returns all results, except for the numbers and places of lines.
 fn results(bytes: &[u8]) -> Value {
-    let mut data = document::logs(&read_bytes(bytes)).data;
+    let mut data = document(&read_bytes(bytes)).data;
     data["lines"].take();
     for message in data["messages"].as_array_mut().unwrap() {
         message["location"].take();

@@ -15,15 +15,17 @@ use isrlab_logs::{
     LoggedTruncation, Logs, NO_LEADER, Name, Partition, Period, ReplicaCounts, Summary,
     format_time,
 };
+use isrlab_reports::document::{
+    Block, Document, Item, Mark, Section, TableBuilder, TableCell, non_empty,
+};
+use isrlab_reports::human::{count, counted, duration, listed, plural};
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{AtomicFile, REPORT_FILE};
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
 
-use super::{Block, Document, Item, Mark, Section, TableBuilder, TableCell, non_empty};
-use crate::figure::observed;
-use crate::human::{count, counted, duration, listed, plural};
-use crate::table::write_logs_tables;
+use crate::observed::write_tables;
+use crate::timeline::timeline;
 
 /// The maximum number of rows in a table in the terminal.
 const ROWS_MAX: usize = 10;
@@ -34,19 +36,18 @@ const NEXT: &str =
     "Next, add --verbose for all tables and warnings, or --out DIR for a report with a timeline.";
 
 /// Builds the document for the terminal and for JSON.
-pub fn logs(logs: &Logs) -> Document {
+pub fn document(logs: &Logs) -> Document {
     let view = View::new(logs, ROWS_MAX);
-    Document {
-        data: view.json(),
-        ..view.document()
-    }
+    let mut document = view.document();
+    document.data = view.json();
+    document
 }
 
 /// Writes the files of the result folder. `path_of` gets the name of each.
 ///
 /// # Errors
 /// If `path_of` fails, or a file cannot be written.
-pub fn write_logs_files(
+pub fn write_files(
     logs: &Logs,
     mut path_of: impl FnMut(&str) -> Result<PathBuf, RunError>,
 ) -> Result<(), RunError> {
@@ -55,17 +56,17 @@ pub fn write_logs_files(
         names.push(name.to_owned());
         path_of(name)
     };
-    write_logs_tables(logs, &mut add)?;
+    write_tables(logs, &mut add)?;
 
-    let mut timeline = None;
-    if let Some(figure) = observed(logs) {
+    let mut first_section = None;
+    if let Some(figure) = timeline(logs) {
         let (name, svg) = figure.svg_file();
         AtomicFile::write(&add(&name)?, svg.as_bytes())?;
-        timeline = Some(Section::new("timeline", "Timeline", [Block::from(&figure)]));
+        first_section = Some(Section::new("timeline", "Timeline", [Block::from(&figure)]));
     }
 
     let mut page = View::new(logs, PAGE_ROWS_MAX).document();
-    page.sections.splice(..0, timeline);
+    page.sections.splice(..0, first_section);
     page.link_files(&names);
     AtomicFile::write(&path_of(REPORT_FILE)?, page.page().as_bytes())
 }
@@ -88,14 +89,10 @@ impl<'a> View<'a> {
     }
 
     fn document(&self) -> Document {
-        Document {
-            kind: "logs",
-            name: "logs".to_owned(),
-            scope: self.scope(),
-            summary: chain!([self.headline()], self.remarks()).collect(),
-            sections: self.sections(),
-            ..Document::default()
-        }
+        let mut document = Document::new("logs", "logs".to_owned(), self.scope());
+        document.summary = chain!([self.headline()], self.remarks()).collect();
+        document.sections = self.sections();
+        document
     }
 
     /// Describes the input: its size, its period and the versions of Kafka.

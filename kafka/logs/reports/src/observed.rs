@@ -3,33 +3,27 @@
 //! A line may lack its time, its broker or its offsets, all of which a `Change` requires.
 //! So changes have their serialised form, in which an unknown field is null.
 
+use std::path::PathBuf;
+
 use isrlab_logs::{
     LoggedBrokerChange, LoggedElection, LoggedIsrChange, LoggedTruncation, Logs, MembershipChange,
-    NO_LEADER, Name, Partition,
+    NO_LEADER, Partition,
 };
+use isrlab_reports::run_log::PartitionHistory;
+use isrlab_reports::table::{SerialisedChange, write_changes};
+use isrlab_runner::RunError;
 use isrlab_sim::event::IsrChangeKind;
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
 
-use super::partition::PartitionHistory;
+/// The fields `scenario`, `profile` and `seed` of each row.
+const IDENTITY: [&str; 3] = ["logs", "observed", ""];
 
 /// Converts milliseconds since 1970 to nanoseconds since the first line. `None` if they are out of range.
 pub(crate) fn since_start(logs: &Logs, ms: i64) -> Option<u64> {
     u64::try_from(ms - logs.input.period?.first_ms)
         .ok()?
         .checked_mul(1_000_000)
-}
-
-/// A change that the logs of a real cluster show.
-pub(crate) struct ObservedChange<'a> {
-    /// The time since the first line; `None` if it is unknown.
-    pub at_ns: Option<u64>,
-    /// The affected partition; `None` for a change of a broker.
-    pub partition: Option<&'a Name>,
-    /// The name of the event in tables, such as `isr`.
-    pub event: &'static str,
-    /// The serialised details.
-    pub fields: Value,
 }
 
 /// An entry in one of the lists of [`Logs`].
@@ -53,8 +47,20 @@ impl Logged<'_> {
     }
 }
 
+/// Writes `isr_changes.csv` and `events.csv`. `path_of` gets the name of each file. Times count from the first line of
+/// the logs.
+///
+/// # Errors
+/// If `path_of` fails, or a file cannot be written.
+pub fn write_tables(
+    logs: &Logs,
+    path_of: impl FnMut(&str) -> Result<PathBuf, RunError>,
+) -> Result<(), RunError> {
+    write_changes(IDENTITY, changes(logs), path_of)
+}
+
 /// Returns all changes that the logs show, in order of time.
-pub(crate) fn changes(logs: &Logs) -> impl Iterator<Item = ObservedChange<'_>> {
+fn changes(logs: &Logs) -> impl Iterator<Item = SerialisedChange<'_>> {
     let history = &logs.history;
     let entries = chain!(
         history.changes.iter().map(Logged::Isr),
@@ -82,9 +88,9 @@ pub(crate) fn changes(logs: &Logs) -> impl Iterator<Item = ObservedChange<'_>> {
                 (None, "broker", vec![fields])
             }
         };
-        parts.into_iter().map(move |fields| ObservedChange {
+        parts.into_iter().map(move |fields| SerialisedChange {
             at_ns: entry.at_ns(logs),
-            partition,
+            partition: partition.map(|name| (&*name.topic, name.number as usize)),
             event,
             fields,
         })
@@ -175,14 +181,9 @@ fn partition_history(
     changes: &[&LoggedIsrChange],
 ) -> (Vec<i32>, PartitionHistory) {
     let time = |ms: i64| since_start(logs, ms).unwrap_or(0);
-    let mut history = PartitionHistory {
-        leaders: partition
-            .leaders
-            .iter()
-            .map(|&(ms, leader)| (time(ms), leader))
-            .collect(),
-        ..PartitionHistory::default()
-    };
+    let mut history = PartitionHistory::default();
+    let leaders = partition.leaders.iter();
+    history.leaders = leaders.map(|&(ms, leader)| (time(ms), leader)).collect();
 
     // A change without a time is counted, but has no place in the timeline.
     let mut isrs: Vec<_> = partition

@@ -3,18 +3,16 @@
 //! `isrlab reproduce` can repeat a scenario several times. The first run with the worst outcome is compared with
 //! simulations. Each [`PredictionRow`] of that comparison has one real value, and the range of the simulated ones.
 
+use isrlab_reports::document::{Block, Document, ExternalRuns, Section, TableBuilder};
+use isrlab_reports::figure::Figure;
+use isrlab_reports::human;
 use isrlab_runner::folder::{Folder, RUN_PREFIX};
-use isrlab_runner::{
-    CheckTotal, MAIN_METRICS, Outcome, PlanResults, PredictionRow, Reproduction, Statistic,
-};
+use isrlab_runner::{CheckTotal, MAIN_METRICS, Outcome, PlanResults, Statistic};
 use isrlab_sim::history::PartitionViolation;
 use itertools::{Itertools, chain};
+use serde::Serialize;
 
-use super::{checks, metrics, problems};
-use crate::document::{Block, Document, Section, TableBuilder};
-use crate::figure::Figure;
-use crate::grid::Grid;
-use crate::{human, wording};
+use crate::compare::PredictionRow;
 
 const REPEATABILITY: &str =
     "The scenario's text describes the simulation. Real runs differ from it, and from each other.";
@@ -45,6 +43,30 @@ const LABELS: &[(&str, &str)] = &[
     ("backfill_ms", "backfill"),
 ];
 
+/// The facts about runs on real brokers that [`PlanResults`] lacks.
+#[derive(Debug, Default, Serialize)]
+pub struct Reproduction {
+    /// The version of the build.
+    pub kafka: String,
+    /// Whether other classes were loaded before its own.
+    pub is_patched: bool,
+    /// The defects that were fixed, both in the build and in the simulations of `comparison`.
+    pub fixed: Vec<&'static str>,
+    /// The outcome of each finished run, in order.
+    pub outcomes: Vec<Outcome>,
+    /// The number of the first run with the worst outcome, from 1.
+    pub compared_run: u64,
+    /// A sentence for each fault of that run that ended over a second later than planned.
+    pub late_faults: Vec<String>,
+    /// How often a controller resigned after an exception in that run.
+    pub controller_resignations: usize,
+    /// The results of `compared_run` beside their prediction; empty if the simulations did not finish.
+    pub comparison: Vec<PredictionRow>,
+    /// The most serious violation of a guarantee in the simulation.
+    #[serde(skip)]
+    pub simulated: Option<PartitionViolation>,
+}
+
 /// Builds the document of `isrlab reproduce`.
 pub fn reproduction(
     results: &PlanResults,
@@ -52,9 +74,6 @@ pub fn reproduction(
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    let grid = Grid::new(results);
-    let problems = checks::problems(results);
-
     let mut remarks = Vec::new();
     if real.outcomes.len() > 1 {
         remarks.push(frequency(results, real));
@@ -78,18 +97,14 @@ pub fn reproduction(
     let sections = vec![
         comparison(&real.comparison),
         Section::new("events", "What happened", remarks).without_title_in_text(),
-        super::further_figures(figures),
-        checks::section(results, &problems),
-        Section::new("metrics", "All metrics", metrics::all_metrics(&grid)),
-        super::background(results),
-        super::reproduce(results, REPEATABILITY),
     ];
-
-    let mut document = super::document(results, &problems, scope(results, real), sections, folder);
-    document.figure = figures.first().map(Block::from);
-    let entries = problems::entries(results, &problems, real_runs);
-    document.checks.extend(entries);
-    document
+    let runs = ExternalRuns {
+        scope: scope(results, real),
+        sections,
+        repeatability: REPEATABILITY,
+        which_runs: real_runs,
+    };
+    runs.document(results, figures, folder)
 }
 
 /// Describes the runs: their length, the build of Kafka and the seed.
@@ -107,7 +122,7 @@ fn scope(results: &PlanResults, real: &Reproduction) -> String {
     format!("{length} on real Kafka {build}, seed {seed}")
 }
 
-/// The [`WhichRuns`](problems::WhichRuns) of real runs. They all have the same seed and profile, so it names neither.
+/// Says which real runs a total is about. They all have the same seed and profile, so it names neither.
 fn real_runs(results: &PlanResults, total: &CheckTotal) -> String {
     if total.seed.is_some() && results.plan.seeds.count > 1 {
         format!("; in {} of {} runs", total.runs, results.runs_finished)
@@ -209,7 +224,9 @@ fn label(name: &str) -> String {
 
     let label = match LABELS.iter().find(|(row_name, _)| *row_name == name) {
         Some(&(_, label)) => label,
-        None => name.parse().map_or(name, |metric| wording::label(metric)),
+        None => name
+            .parse()
+            .map_or(name, |metric| isrlab_reports::label(metric)),
     };
     label.replace('_', " ")
 }

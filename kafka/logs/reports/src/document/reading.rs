@@ -1,9 +1,8 @@
 //! Words the remarks on files, lines and times that `isrlab logs` could not read with certainty.
 
 use isrlab_logs::{LogInput, TimeProblem};
+use isrlab_reports::human::plural;
 use itertools::{Itertools, chain};
-
-use crate::human::plural;
 
 const ACCEPTED_TIMES: &str = "Accepted dates are 2026-03-04, 2026/03/04 and 04 Mar 2026. A time such as \
                               09:00:00,100 must follow, and may have AM or PM and an offset such as +02:00.";

@@ -8,12 +8,10 @@ use std::cmp::Ordering;
 use isrlab_checker::trace::{
     COMMAND_MARK, Step, Trace, Variable, VariableChange, VariableValue, ViolatedProperty,
 };
+use isrlab_reports::document::{Block, wrap};
+use isrlab_reports::human::capitalized;
 use itertools::Itertools;
 use maud::{Markup, html};
-
-use super::Block;
-use super::text::wrap;
-use crate::human::capitalized;
 
 /// The level of detail of a counterexample as text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -4,8 +4,18 @@
 //! *premise* is true in the states that test it. A *bound* is the size limit of a model, but an
 //! *exact bound* is a value that the search computed for a property.
 
+mod counterexample;
+mod property_table;
+
 use isrlab_checker::{PropertyKind, Report};
 use isrlab_models::check::{Glossary, ModelCell, ModelCheckResults, Sentence};
+use isrlab_reports::document::{
+    Block, Document, Headline, Item, Mark, Section, TableBuilder, TableCell, WIDTH, non_empty,
+    play_command, wrap, wrapped_lines,
+};
+use isrlab_reports::grouped;
+use isrlab_reports::human::{capitalized, count, counted, listed, plural};
+use isrlab_reports::table::csv_writer;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{CheckTotal, Outcome, VERSION};
 use isrlab_scenarios::printable::text_field;
@@ -14,13 +24,9 @@ use maud::{Render, html};
 use serde_json::json;
 use textwrap::Options;
 
-pub use super::counterexample::{Detail, counterexample_text};
-use super::counterexample::{Folding, diagram};
-use super::property_table::{NOT_JUDGED, PropertyTable, mark};
-use super::text::{WIDTH, wrap, wrapped_lines};
-use super::{Block, Document, Headline, Item, Mark, Section, TableBuilder, TableCell, non_empty};
-use crate::group::grouped;
-use crate::human::{capitalized, count, counted, listed, plural};
+pub use crate::counterexample::{Detail, counterexample_text};
+use crate::counterexample::{Folding, diagram};
+use crate::property_table::{NOT_JUDGED, PropertyTable, mark};
 
 /// The maximum number of changed results that the terminal lists.
 const LIST_MAX: usize = 6;
@@ -81,8 +87,8 @@ pub fn document(results: &ModelCheckResults, checks: &[CheckTotal], view: &Check
 
     let stories = counterexample_texts(results, view);
     let mut next = counterexample_steps(results, view);
-    next.extend(trial_command.map(|command| Block::next("try the rule in timed runs", command)));
-    next.extend(fuzz_command.map(|command| Block::next("test it with random faults", command)));
+    next.extend(trial_command.map(|command| next_step("try the rule in timed runs", command)));
+    next.extend(fuzz_command.map(|command| next_step("test it with random faults", command)));
     if stories.is_empty() && !view.verbose {
         // Nothing follows the bounds in the terminal, so they share a paragraph with the next steps.
         let extent = sections.iter_mut().find(|section| section.id == "extent");
@@ -103,16 +109,13 @@ pub fn document(results: &ModelCheckResults, checks: &[CheckTotal], view: &Check
     data["trial_command"] = json!(trial_command);
     data["fuzz_command"] = json!(fuzz_command);
     data["counterexample_command"] = json!(view.counterexample_command);
-    Document {
-        kind: "check",
-        name: format!("check {}", results.check),
-        scope: results.about.to_owned(),
-        summary,
-        verdict: Some(verdict(results, checks)),
-        sections: non_empty(sections),
-        data,
-        ..Document::default()
-    }
+    let name = format!("check {}", results.check);
+    let mut document = Document::new("check", name, results.about.to_owned());
+    document.summary = summary;
+    document.verdict = Some(verdict(results, checks));
+    document.sections = non_empty(sections);
+    document.data = data;
+    document
 }
 
 /// Suggests a counterexample unless one was requested, and then the browser.
@@ -123,26 +126,31 @@ fn counterexample_steps(results: &ModelCheckResults, view: &CheckView) -> Vec<Bl
 
     let mut steps = Vec::new();
     if !shows_counterexample && let Some(command) = &view.counterexample_command {
-        steps.push(Block::next("see a counterexample", command));
+        steps.push(next_step("see a counterexample", command));
     }
     if let Some(command) = &view.play_command {
-        steps.push(Block::next(
-            "watch a counterexample in the browser",
-            command,
-        ));
+        steps.push(next_step("watch a counterexample in the browser", command));
     } else if view.offers_save {
         let purpose = "to watch it in the browser, add --save run.toml, and then";
-        steps.push(Block::next(purpose, "isrlab play run.toml"));
+        steps.push(next_step(purpose, "isrlab play run.toml"));
     }
     steps
+}
+
+/// Suggests a command in the terminal: `Next, PURPOSE: COMMAND`. The command is never wrapped.
+fn next_step(purpose: &str, command: &str) -> Block {
+    let mut line = format!("Next, {purpose}: {command}");
+    if line.chars().count() > WIDTH {
+        line = format!("Next, {purpose}:\n  {command}");
+    }
+    Block::terminal_only(line + "\n")
 }
 
 /// Renders the HTML page for a folder that already has the other files of the check.
 pub fn page(mut document: Document, folder: &Folder) -> String {
     let manifest = &folder.manifest;
     let scenarios = manifest.files.iter().filter(|name| name.ends_with(".toml"));
-    let commands =
-        scenarios.map(|name| Block::command("", &super::play_command(&folder.file(name))));
+    let commands = scenarios.map(|name| Block::command("", &play_command(&folder.file(name))));
     let commands = Block::collapsed("A command for each counterexample", commands);
     let command = Block::command("The whole check:", &manifest.command);
     let facts = Block::definitions([("isrlab", format!("version {VERSION}"))]);
@@ -159,7 +167,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states,depth\r\n";
-    let mut writer = crate::table::format::writer(Vec::from(header));
+    let mut writer = csv_writer(Vec::from(header));
 
     for cell in &results.matrix {
         let report = results.report(cell);

@@ -14,14 +14,12 @@
 
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{ModelCell, ModelCheckResults, ProfileResult, Sentence};
+use isrlab_reports::document::{Mark, WIDTH, wrapped_lines};
+use isrlab_reports::grouped;
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use textwrap::Options;
 use textwrap::core::display_width;
-
-use super::Mark;
-use super::text::{WIDTH, wrapped_lines};
-use crate::group::grouped;
 
 /// The narrowest column for the sentences, in characters.
 const SENTENCE_WIDTH_MIN: usize = 24;

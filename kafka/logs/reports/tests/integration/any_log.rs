@@ -1,12 +1,12 @@
 //! Any text can be read and reported as a log.
 
+use isrlab_log_reports::{document, write_files};
 use isrlab_logs::Logs;
-use isrlab_reports::document;
 use proptest::prelude::*;
 
 /// Pieces of real lines in any order, and anything else.
 fn piece() -> impl Strategy<Value = String> {
-    let lines: Vec<String> = include_str!("logs/lines.log")
+    let lines: Vec<String> = include_str!("../logs/lines.log")
         .lines()
         .map(str::to_owned)
         .collect();
@@ -30,10 +30,10 @@ proptest! {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, pieces.concat()).unwrap();
         let logs = Logs::read(&[file.path().into()]).unwrap();
-        let found = document::logs(&logs);
+        let found = document(&logs);
         prop_assert!(!found.text().is_empty());
         let folder = tempfile::tempdir().unwrap();
-        document::write_logs_files(&logs, |name| Ok(folder.path().join(name))).unwrap();
+        write_files(&logs, |name| Ok(folder.path().join(name))).unwrap();
         prop_assert!(folder.path().join("report.html").exists());
     }
 }
