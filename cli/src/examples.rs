@@ -11,21 +11,21 @@ use std::sync::Mutex;
 
 use isrlab_protocol::properties::Property;
 use isrlab_reports::human;
-use isrlab_reports::story::{Story, Violations, write_shrunk};
+use isrlab_reports::story::{Violations, write_shrunk};
 use isrlab_runner::folder::{Folder, is_plain_name};
-use isrlab_runner::fuzz::{Example, Shrinking};
+use isrlab_runner::fuzz::Example;
 use isrlab_runner::shrink::{Shrunk, shrink};
 use isrlab_runner::{CheckKind, Plan, PlanResults, RunError, parallel};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
 
-use crate::interrupt;
 use crate::progress::Display;
+use crate::{details, interrupt};
 
 /// The end of the file name of an example that is not shrunk.
 pub(crate) const FOUND: &str = ".found.toml";
 
-/// Writes each example, and adds its files and its story to `results`.
+/// Writes each example, and gives it its files and its story.
 /// An example that cannot be shrunk only gets a note. After an interrupt, the finished ones are kept.
 ///
 /// Examples with the same scenario share one file. It has the name and the story of their loss, or else of the first.
@@ -33,22 +33,17 @@ pub(crate) const FOUND: &str = ".found.toml";
 /// # Errors
 /// If a file cannot be written.
 pub(crate) fn save(
-    results: &mut PlanResults,
+    results: &PlanResults,
+    examples: &mut [Example],
     folder: &mut Folder,
-    shrinking: Shrinking,
     display: &Display,
 ) -> Result<(), RunError> {
     let plan = &results.plan;
-    let shrinks = shrinking == Shrinking::On && results.is_complete();
-    let Some(examples) = results.search.as_mut().map(|search| &mut search.examples) else {
-        return Ok(());
-    };
-
     let stems = file_stems(examples);
     write_found(plan, examples, &stems, folder)?;
     copy_inputs(plan, folder)?;
 
-    if shrinks {
+    if !plan.skips_shrinking() && results.is_complete() {
         let shrunk = shrink_all(plan, examples, display)?;
         write_all_shrunk(examples, &shrunk, &stems, folder)?;
     }
@@ -193,13 +188,14 @@ fn write_all_shrunk(
             .position(|other| other.as_ref().is_some_and(is_same));
         let stem = &stems[earlier.unwrap_or(index)];
         let name = format!("{stem}.toml");
+        let story = details::story_of_shrunk(smallest)?;
+        example.story.clone_from(&story.paragraphs);
         if earlier.is_none() {
             folder.add(&format!("{stem}.story.md"))?;
-            write_shrunk(smallest, &folder.add(&name)?, Violations::Unexpected)?;
+            write_shrunk(smallest, story, &folder.add(&name)?, Violations::Unexpected)?;
         }
 
         example.files.insert(0, name);
-        example.story = Story::of_shrunk(smallest)?.paragraphs;
         example.other_seeds = smallest.other_seeds;
         example.fails_without_faults = smallest.fails_without_faults;
     }
@@ -221,14 +217,14 @@ fn add_story(plan: &Plan, example: &mut Example) -> Result<String, RunError> {
     let finding = example.finding_in_text(plan);
 
     let fails_without_faults = example.fails_without_faults;
-    let mut story = Story::of(&scenario, profile, &finding, fails_without_faults)?;
+    let mut story = details::story(&scenario, profile, &finding, fails_without_faults)?;
     if story.is_none() {
         // The search ended the load early, and later events hide the finding.
         let mut file = scenario.file().clone();
         file.duration = SimDuration::from_nanos(example.duration_ns).into();
         scenario = scenario.with_file(file).map_err(RunError::refused)?;
         example.text = scenario.source_text().to_owned();
-        story = Story::of(&scenario, profile, &finding, fails_without_faults)?;
+        story = details::story(&scenario, profile, &finding, fails_without_faults)?;
     }
 
     let story = story.ok_or_else(|| RunError::refused("the run does not have the finding"))?;

@@ -1,24 +1,19 @@
-//! The options and steps that `replay`, `sweep` and `fuzz` share: claim a folder, open its parts, and report.
+//! The options and steps that `replay`, `sweep`, `worst` and `fuzz` share: claim a folder, drive the runs, and report.
 //!
 //! To *claim* a folder is to lock it for the command's output. A *part* is a range of runs that is saved as one
 //! file, so that repeating an interrupted command continues it.
 
-use std::path::{Path, PathBuf};
+use std::cell::RefCell;
+use std::path::PathBuf;
 
 use clap::Args;
 use isrlab_reports::document::Document;
-use isrlab_reports::figure::{self, Figure};
+use isrlab_reports::figure::Figure;
 use isrlab_reports::human;
-use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{
-    EventFiles, Identity, RunTables, write_checks, write_effects, write_map,
-};
 use isrlab_runner::folder::{Folder, Manifest, Original, PLAN_FILE, REPORT_FILE};
-use isrlab_runner::{
-    Control, ExitCode, Finished, Parts, Plan, PlanResults, Rounds, RunError, RunRecord, Seeds, dask,
-};
+use isrlab_runner::{Driver, ExitCode, Finished, Parts, Plan, PlanResults, RunError, Seeds, dask};
 use isrlab_scenarios::Scenario;
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::args::{GateArgs, OutputOptions};
@@ -57,7 +52,7 @@ pub(crate) struct RunArgs {
     scratch: Option<TempDir>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 #[command(next_help_heading = "On a cluster")]
 pub(crate) struct Remote {
     /// Run on a cluster; the files are the same as on one machine
@@ -83,6 +78,26 @@ pub(crate) enum Rerun {
     SameResults,
     /// The results depend on the wall clock, as with `fuzz --budget`.
     MayDiffer,
+}
+
+/// The part of a command's output that depends on its strategy.
+pub(crate) trait Report {
+    /// Writes `checks.csv` and the other files of its findings. Returns the figures.
+    fn write(
+        &mut self,
+        results: &mut PlanResults,
+        folder: &mut Folder,
+    ) -> Result<Vec<Figure>, RunError>;
+
+    fn document(
+        &self,
+        results: &PlanResults,
+        figures: &[Figure],
+        folder: Option<&Folder>,
+    ) -> Document;
+
+    /// Sets the fields of the JSON output that are not in the document.
+    fn add_fields(&self, _: &mut Value) {}
 }
 
 impl RunArgs {
@@ -123,7 +138,7 @@ impl RunArgs {
     }
 
     /// Claims `--out`, or else the scenario's default folder; `None` with `--no-files`.
-    pub(crate) fn claim_folder(
+    fn claim_folder(
         &self,
         plan: &Plan,
         command: String,
@@ -145,7 +160,7 @@ impl RunArgs {
 
         let default = match &self.original {
             Some(original) => folder::repeat_folder(&original.path),
-            None => folder::default_folder(plan.scenario.name(), plan.kind),
+            None => folder::default_folder(plan.scenario.name(), plan.kind()),
         };
         let is_taken =
             |path: &PathBuf| is_protected(path) || (folder::keeps_all() && path.exists());
@@ -168,59 +183,49 @@ impl RunArgs {
         Folder::claim(&path, manifest, replace).map(Some)
     }
 
-    /// Calls [`Parts::open`], and prints a note if an earlier command has finished runs.
-    pub(crate) fn open_parts<'a, F: Finished>(
+    /// Claims the folder, lets `work` do the runs with a driver that saves them there, and reports the results.
+    pub(crate) fn execute<R: Report>(
         &self,
-        plan: &'a Plan,
-        path: &'a Path,
-        control: Control<'a>,
-    ) -> Result<Parts<'a, F>, RunError> {
-        let parts = Parts::open(plan, path, control)?;
-        if parts.runs_resumed > 0 {
-            self.note_resumed(parts.runs_resumed);
-        }
-        Ok(parts)
-    }
-
-    /// Like [`Self::open_parts`], for a command that chooses its runs in rounds.
-    pub(crate) fn open_rounds<'a>(
-        &'a self,
-        plan: &'a Plan,
-        path: &'a Path,
+        plan: &Plan,
+        command: String,
+        rerun: Rerun,
         remote: &Remote,
-        control: Control<'a>,
-    ) -> Rounds<'a> {
-        let on_resume = |runs| self.note_resumed(runs);
-        let on_dask = remote
-            .session()
-            .map(|mut session| Box::new(move |parts: &Parts<'_>| session.run(parts)) as Box<_>);
-        Rounds::new(plan, path, control, on_dask, on_resume)
+        work: impl FnOnce(Driver<'_>, Option<&mut Folder>) -> Result<(PlanResults, R), RunError>,
+    ) -> Result<ExitCode, output::Error> {
+        let mut folder = self.claim_folder(plan, command, rerun)?;
+        let (results, mut report) = progress::with_progress(!self.output.quiet, |control| {
+            let (path, _temporary) = parts_path(folder.as_ref())?;
+            let on_dask = remote
+                .session()
+                .map(RefCell::new)
+                .map(|session| move |parts: &Parts<'_>| session.borrow_mut().run(parts));
+            let on_resume = |runs| {
+                let runs = human::counted(runs, "finished run");
+                self.output.note(&format!("note: continuing after {runs}"));
+            };
+            let driver = Driver {
+                control,
+                parts: Some(&path),
+                remote: on_dask.as_ref().map(|run| run as _),
+                on_resume: Some(&on_resume),
+                recorder: None,
+            };
+            work(driver, folder.as_mut())
+        })?;
+        self.report(folder, results, &mut report)
     }
 
-    fn note_resumed(&self, runs: usize) {
-        let runs = human::counted(runs, "finished run");
-        self.output.note(&format!("note: continuing after {runs}"));
-    }
-
-    /// Writes the checks, the figures and the page, finishes the folder, and prints the document.
-    pub(crate) fn report(
+    /// Writes the files, the figures and the page, finishes the folder, and prints the document.
+    fn report(
         &self,
         mut folder: Option<Folder>,
-        identity: Identity<'_>,
         mut results: PlanResults,
-        details: &Details,
-        build_document: impl Fn(&PlanResults, &[Figure], Option<&Folder>) -> Document,
+        report: &mut dyn Report,
     ) -> Result<ExitCode, output::Error> {
         progress::set_activity("writing the report");
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
-            write_checks(folder, identity, &results)?;
-            // The cells of a search are no grid.
-            if results.plan.find.is_none() {
-                write_map(folder, &results)?;
-                write_effects(folder, &results)?;
-            }
-            figures = figure::figures(&results, details);
+            figures = report.write(&mut results, folder)?;
             for (name, svg) in figures.iter().map(Figure::svg_file) {
                 folder.write(&name, svg.as_bytes())?;
             }
@@ -230,7 +235,7 @@ impl RunArgs {
 
         let complete_document = |results: &PlanResults, folder: Option<&Folder>| {
             let folder = folder.filter(|_| self.scratch.is_none());
-            let mut document = build_document(results, &figures, folder);
+            let mut document = report.document(results, &figures, folder);
             document.notes = output::input_notes();
             if let Some(folder) = folder {
                 document.link_files(&folder.manifest.files);
@@ -264,7 +269,8 @@ impl RunArgs {
 
         let mut folder = folder.filter(|_| self.scratch.is_none());
         let code_before_report = results.outcome().exit_code();
-        let data = json!({ "event_limit_reached_ns": details.cut_at() });
+        let mut data = json!({ "event_limit_reached_ns": null });
+        report.add_fields(&mut data);
         let code = self
             .output
             .report_runs(document, &mut results, folder.as_ref(), data);
@@ -279,7 +285,7 @@ impl RunArgs {
 }
 
 /// Returns the path for the parts. Without a `folder`, it exists until the second value is dropped.
-pub(crate) fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<TempDir>), RunError> {
+fn parts_path(folder: Option<&Folder>) -> Result<(PathBuf, Option<TempDir>), RunError> {
     if let Some(folder) = folder {
         return Ok((folder.parts()?, None));
     }
@@ -291,24 +297,15 @@ fn temporary_folder() -> Result<TempDir, RunError> {
     tempfile::tempdir().map_err(RunError::io("create a folder in", &std::env::temp_dir()))
 }
 
-/// The records of the finished runs, as they are read from their parts.
-type Records<'a> = &'a mut dyn Iterator<Item = Result<RunRecord, RunError>>;
-
-/// Writes the finished runs to the tables of `folder` while `add_up` reads them, so that each part is read once.
-pub(crate) fn tabulate(
-    mut records: impl Iterator<Item = Result<RunRecord, RunError>>,
+/// Returns the function with which a [`Driver`] opens its table. It calls `create` if there is a folder.
+pub(crate) fn table_in<T>(
     folder: Option<&mut Folder>,
-    identity: Identity<'_>,
-    events: Option<&EventFiles<'_>>,
-    add_up: impl FnOnce(Records<'_>) -> Result<PlanResults, RunError>,
-) -> Result<PlanResults, RunError> {
-    progress::set_activity("adding up the runs");
-    let Some(folder) = folder else {
-        return add_up(&mut records);
-    };
-    let mut tables = RunTables::create(folder, identity, events)?;
-    let results = add_up(&mut records.map(|record| tables.add(record?)))?;
-    tables.commit().map(|()| results)
+    create: impl FnOnce(&mut Folder) -> Result<T, RunError>,
+) -> impl FnOnce() -> Result<Option<T>, RunError> {
+    || {
+        progress::set_activity("adding up the runs");
+        folder.map(create).transpose()
+    }
 }
 
 /// `isrlab worker` reads a plan and a part, one line each, and prints the continued part.

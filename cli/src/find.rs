@@ -1,14 +1,15 @@
 //! `isrlab sweep --find`: the sweep that chooses the values of one key itself, to find a threshold.
 
 use clap::Args;
-use isrlab_reports::document;
-use isrlab_reports::run_log::Details;
-use isrlab_reports::table::{Identity, write_thresholds};
-use isrlab_runner::{ExitCode, Plan, PlanResults, RunError, threshold};
+use isrlab_reports::document::{self, Document};
+use isrlab_reports::figure::{self, Figure};
+use isrlab_reports::table::{Identity, RunTables, write_checks, write_thresholds};
+use isrlab_runner::folder::Folder;
+use isrlab_runner::threshold::{FindThresholds, Threshold};
+use isrlab_runner::{ExitCode, Plan, PlanResults, RunError};
 
-use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
+use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::output::Error;
-use crate::progress::with_progress;
 
 // A doc comment would become the description of the command.
 #[derive(Debug, Args)]
@@ -36,34 +37,37 @@ impl FindArgs {
 
 /// Searches for each threshold of a checked plan, on this machine or on Dask, and reports them.
 pub(crate) fn run(plan: &Plan, options: &RunArgs, remote: &Remote) -> Result<ExitCode, Error> {
-    let mut folder = options.claim_folder(plan, plan.sweep_command(), Rerun::SameResults)?;
-    let identity = Identity::by_cell(plan);
-    let results = with_progress(!options.output.quiet, |control| {
-        let (path, _temporary) = parts_path(folder.as_ref())?;
-        let mut rounds = options.open_rounds(plan, &path, remote, control);
-        let thresholds = threshold::search(plan, &mut rounds)?;
-
-        let mut results = tabulate(
-            rounds.records(),
-            folder.as_mut(),
-            identity,
-            None,
-            |records| PlanResults::of_sweep(&rounds.plan(), records),
-        )?;
-        results.add_thresholds(thresholds);
-        if let Some(folder) = &mut folder {
-            write_thresholds(folder, &results)?;
-        }
-        Ok::<_, RunError>(results)
-    })?;
-
-    // No figure shows a single run.
-    let details = Details::default();
-    options.report(
-        folder,
-        identity,
-        results,
-        &details,
-        |results, figures, folder| document::sweep(results, &details, figures, folder),
+    options.execute(
+        plan,
+        plan.command_line(),
+        Rerun::SameResults,
+        remote,
+        |driver, folder| {
+            let table = table_in(folder, |folder| {
+                RunTables::create(folder, Identity::by_cell(plan), None)
+            });
+            driver.run(plan, FindThresholds::default(), table)
+        },
     )
+}
+
+impl Report for Vec<Threshold> {
+    fn write(
+        &mut self,
+        results: &mut PlanResults,
+        folder: &mut Folder,
+    ) -> Result<Vec<Figure>, RunError> {
+        write_thresholds(folder, results, self)?;
+        write_checks(folder, Identity::by_cell(&results.plan), results)?;
+        Ok(figure::of_thresholds(results, self))
+    }
+
+    fn document(
+        &self,
+        results: &PlanResults,
+        figures: &[Figure],
+        folder: Option<&Folder>,
+    ) -> Document {
+        document::thresholds(results, self, figures, folder)
+    }
 }

@@ -7,17 +7,21 @@ use std::time::Duration;
 use clap::Args;
 use isrlab_models::isr::properties::LIVENESS_ADVICE;
 use isrlab_protocol::Profile;
-use isrlab_reports::document;
-use isrlab_reports::run_log::Details;
-use isrlab_reports::table::Identity;
-use isrlab_runner::fuzz::{Fuzzer, Shrinking, heavy_load, random_cluster, with_default_fixes};
-use isrlab_runner::{Budget, Control, ExitCode, PlanProgress, RunError, dask};
+use isrlab_reports::document::{self, Document};
+use isrlab_reports::figure::Figure;
+use isrlab_reports::table::{Identity, write_checks};
+use isrlab_runner::folder::Folder;
+use isrlab_runner::fuzz::{
+    FuzzFindings, Fuzzer, Shrinking, heavy_load, random_cluster, with_default_fixes,
+};
+use isrlab_runner::{Budget, Control, ExitCode, Parts, PlanProgress, PlanResults, RunError};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
+use serde_json::{Value, json};
 
-use crate::execute::{Remote, Rerun, RunArgs, parts_path};
+use crate::execute::{Remote, Report, Rerun, RunArgs};
 use crate::output::Error;
-use crate::progress::{BAR, Display, with_progress};
+use crate::progress::{BAR, Display, set_activity};
 use crate::scenario::{apply, print_notes_for};
 use crate::{examples, interrupt};
 
@@ -119,32 +123,62 @@ pub(crate) fn run(options: &RunArgs, fuzzer: &Fuzzer, remote: &Remote) -> Result
         Some(_) => Rerun::MayDiffer,
         None => Rerun::SameResults,
     };
-    let mut folder = options.claim_folder(plan, fuzzer.command(), rerun)?;
-
-    let mut results = with_progress(!options.output.quiet, |Control { stop, progress }| {
+    options.execute(plan, fuzzer.command(), rerun, remote, |driver, _| {
         // The display needs the budget to estimate the remaining time.
+        let Control { stop, progress } = driver.control;
         let progress = &|current: &PlanProgress| progress(&PlanProgress { budget, ..*current });
-        let (path, _temporary) = parts_path(folder.as_ref())?;
-        let parts = options.open_parts(plan, &path, Control { stop, progress })?;
-        let mut results = if remote.on.is_some() {
-            dask::Session::new(remote.scheduler.as_deref()).run(&parts)?;
-            fuzzer.results(&parts)?
-        } else {
-            fuzzer.run(&parts)?
-        };
-        results.explain(&mut Budget::new(plan.threads, Control { stop, progress }))?;
-        Ok::<_, RunError>(results)
-    })?;
+        let control = Control { stop, progress };
 
-    if let Some(folder) = &mut folder {
-        crate::progress::set_activity("minimising the examples");
-        let display = Display::new(!options.output.quiet, BAR);
-        examples::save(&mut results, folder, fuzzer.shrinking, &display)?;
+        let parts = Parts::open(
+            plan,
+            driver.parts.expect("a command saves its runs"),
+            control,
+        )?;
+        if let Some(on_resume) = driver.on_resume.filter(|_| parts.runs_resumed > 0) {
+            on_resume(parts.runs_resumed);
+        }
+        let (mut results, findings) = match remote.session() {
+            Some(mut session) => session.run(&parts).and_then(|()| fuzzer.results(&parts))?,
+            None => fuzzer.run(&parts)?,
+        };
+        results.explain_examples(&findings.examples, &mut Budget::new(plan.threads, control));
+
+        let shows_progress = !options.output.quiet;
+        Ok((
+            results,
+            Search {
+                findings,
+                shows_progress,
+            },
+        ))
+    })
+}
+
+struct Search {
+    findings: FuzzFindings,
+    shows_progress: bool,
+}
+
+impl Report for Search {
+    fn write(
+        &mut self,
+        results: &mut PlanResults,
+        folder: &mut Folder,
+    ) -> Result<Vec<Figure>, RunError> {
+        set_activity("minimising the examples");
+        let display = Display::new(self.shows_progress, BAR);
+        examples::save(results, &mut self.findings.examples, folder, &display)?;
+
+        set_activity("writing the report");
+        write_checks(folder, Identity::by_profile(&results.plan), results)?;
+        Ok(Vec::new())
     }
 
-    let identity = Identity::by_profile(plan);
-    let details = Details::default();
-    options.report(folder, identity, results, &details, |results, _, folder| {
-        document::search(results, folder)
-    })
+    fn document(&self, results: &PlanResults, _: &[Figure], folder: Option<&Folder>) -> Document {
+        document::search(results, &self.findings, folder)
+    }
+
+    fn add_fields(&self, json: &mut Value) {
+        json["search"] = json!(self.findings);
+    }
 }

@@ -6,6 +6,7 @@
 mod args;
 mod check;
 mod command;
+mod details;
 mod examples;
 mod execute;
 mod find;

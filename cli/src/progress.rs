@@ -104,7 +104,7 @@ pub(crate) fn check_with_progress(plan: &Plan, is_shown: bool) -> Result<(), Run
             let step = display.step("checking combination", index, plan.cells());
             let left = time_left(index as f64 / plan.cells() as f64, elapsed);
             // A search for a threshold does not know its number of runs.
-            match plan.find {
+            match plan.find() {
                 Some(_) => step + &left,
                 None => format!("{step}{left}, and then {} runs", plan.runs()),
             }

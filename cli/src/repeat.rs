@@ -6,9 +6,9 @@ use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use isrlab_runner::folder::{CommandKind, Original};
-use isrlab_runner::fuzz::{Fuzzer, Shrinking};
-use isrlab_runner::{ExitCode, RunError};
+use isrlab_runner::folder::Original;
+use isrlab_runner::fuzz::Fuzzer;
+use isrlab_runner::{ExitCode, Mode, RunError};
 
 use crate::execute::Remote;
 use crate::output::{self, Error};
@@ -65,28 +65,17 @@ pub(crate) fn replay(command: ReplayCommand, matches: &ArgMatches) -> Result<Exi
         output::input_note(note);
     }
 
-    // No other file records this option of a search.
-    let mut words = original.manifest.command.split(' ');
-    let shrinking = if words.any(|word| word == "--no-shrink") {
-        Shrinking::Off
-    } else {
-        Shrinking::On
-    };
-
     let options = &args.run.repeating(original)?;
     plan.threads = options.threads();
-    match plan.kind {
-        CommandKind::Replay => {
+    match plan.mode {
+        Mode::Replay | Mode::FurtherSeeds(_) => {
             refuse_remote()?;
             runs::run_replay(options, &plan)
         }
-        CommandKind::Sweep => runs::run_sweep(options, &plan, &remote),
-        CommandKind::Worst => worst::run(options, &plan, &remote),
-        CommandKind::Fuzz => fuzz::run(options, &Fuzzer::new(plan, None, shrinking), &remote),
-        CommandKind::Check | CommandKind::Logs | CommandKind::Reproduce => {
-            let problem = "is damaged: its plan.json is not a plan of simulated runs";
-            Err(RunError::refused(format!("{} {problem}", options.input.reference())).into())
-        }
+        Mode::Sweep | Mode::Find(_) => runs::run_sweep(options, &plan, &remote),
+        Mode::Worst(_) => worst::run(options, &plan, &remote),
+        Mode::Fuzz(_) => fuzz::run(options, &Fuzzer { plan, budget: None }, &remote),
+        Mode::Reproduce => unreachable!("a stored plan has simulated runs"),
     }
 }
 

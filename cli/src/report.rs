@@ -44,6 +44,7 @@ impl OutputOptions {
                 "scenario": results.plan.scenario.name(),
                 "version": isrlab_runner::VERSION,
                 "folder": folder.map(|folder| folder.path().display().to_string()),
+                "search": null,
             });
             for mut fields in [json!(results), command, extra] {
                 for (name, value) in fields.as_object_mut().into_iter().flatten() {

@@ -10,8 +10,10 @@ use std::path::{Path, PathBuf};
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_logs::Period;
 use isrlab_reports::table::{Identity, RunTables, write_checks};
-use isrlab_runner::folder::{AtomicFile, CommandKind, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
-use isrlab_runner::{ExitCode, Plan, PlanResults, RunError, RunRecord, Stop, options};
+use isrlab_runner::folder::{AtomicFile, Folder, Manifest, REPORT_FILE, RUN_PREFIX};
+use isrlab_runner::{
+    ExitCode, Mode, Plan, PlanResults, RunError, RunRecord, RunTable, Stop, options,
+};
 use isrlab_scenarios::{ByDefault, OutsideFiles, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
 use isrlab_validation::{
@@ -92,7 +94,7 @@ impl ReproduceArgs {
         scenario::print_notes(&scenario, &[]);
 
         let mut plan = Plan::replay(scenario, &self.scenario);
-        plan.kind = CommandKind::Reproduce;
+        plan.mode = Mode::Reproduce;
         // A plan counts its runs in seeds, although all repetitions use the same one.
         plan.seeds.count = self.repeat;
         plan.strict = self.strict;
@@ -116,7 +118,7 @@ impl ReproduceArgs {
     ///
     /// The default folder names the build, so that a run with a patch keeps the logs of the run without it.
     fn claim_folder(&self, plan: &Plan, reproduction: &Reproduction) -> Result<Folder, RunError> {
-        let mut default = folder::default_folder(plan.scenario.name(), plan.kind);
+        let mut default = folder::default_folder(plan.scenario.name(), plan.kind());
         let patched = if reproduction.is_patched {
             "-patched"
         } else {
@@ -284,7 +286,9 @@ fn repeat(
     }
 
     let mut tables = RunTables::without_producers(folder, Identity::by_profile(plan), None)?;
-    let records = records.into_iter().map(|record| tables.add(record));
+    let records = records
+        .into_iter()
+        .map(|record| tables.add(&record).map(|()| record));
     let results = PlanResults::of_real(plan, args.command(plan), stop, records)?;
     tables.commit()?;
     write_checks(folder, Identity::by_profile(plan), &results)?;

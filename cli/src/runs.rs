@@ -5,26 +5,31 @@
 //! from which its figures and stories are made.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard};
 
 use clap::Args;
+use isrlab_reports::document::{self, Document};
+use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{EventFiles, Identity, write_differences};
-use isrlab_reports::{document, story};
+use isrlab_reports::story;
+use isrlab_reports::table::{
+    EventFiles, Identity, RunTables, write_checks, write_differences, write_effects, write_map,
+};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
-    Budget, Cell, Control, ExitCode, Parts, Plan, PlanResults, RunError, Sampling, SeedTrial,
-    Statistic, TrialLength, parallel, run_unobserved,
+    AllRuns, Cell, Control, Driver, ExitCode, FurtherSeeds, ObservedRun, Parts, Plan, PlanResults,
+    Repeat, RunError, RunRecord, Statistic, TrialLength, parallel,
 };
 use isrlab_scenarios::ByDefault;
-use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{NoObserver, Observer, Tee};
+use serde_json::{Value, json};
 
-use crate::execute::{Remote, Rerun, RunArgs, parts_path, tabulate};
+use crate::details::details;
+use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::find::{self, FindArgs};
 use crate::interrupt;
 use crate::output::Error;
-use crate::progress::{self, check_with_progress, set_activity, with_progress};
+use crate::progress::{self, check_with_progress, set_activity};
 use crate::scenario::print_notes_for;
 
 #[derive(Debug, Args)]
@@ -78,19 +83,60 @@ pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Err
     print_notes_for(&plan.scenario, &[], &options.output);
     plan.check(interrupt::control())?;
 
-    let mut folder = options.claim_folder(plan, plan.replay_command(), Rerun::SameResults)?;
-    let (results, details) = with_progress(!options.output.quiet, |control| {
-        run_observed(options, plan, folder.as_mut(), control)
-    })?;
+    let here = &Remote::default();
+    options.execute(
+        plan,
+        plan.command_line(),
+        Rerun::SameResults,
+        here,
+        |driver, folder| {
+            let identity = Identity::by_profile(plan);
+            let parts = driver.parts.filter(|_| folder.is_some());
+            let recorder = Recorder {
+                plan,
+                events: parts.map(|parts| EventFiles { identity, parts }),
+                length: (!options.output.quiet).then(TrialLength::default),
+                kept: Mutex::default(),
+            };
+            let driver = Driver {
+                recorder: Some(&|cell, seed, run| recorder.record(cell, seed, run)),
+                ..driver
+            };
 
-    let shown = results.plan.clone();
-    options.report(
-        folder,
-        Identity::by_profile(&shown),
-        results,
-        &details,
-        |results, figures, folder| document::replay(results, &details, figures, folder),
+            let events = recorder.events.as_ref();
+            let table = table_in(folder, |folder| RunTables::create(folder, identity, events));
+            let (results, ()) = driver.run(plan, FurtherSeeds::default(), table)?;
+            let details = recorder.details_of_worst_seed(&results, driver.control)?;
+            Ok((results, Replay(details)))
+        },
     )
+}
+
+/// The report of a replay, with the details of its worst seed.
+struct Replay(Details);
+
+impl Report for Replay {
+    fn write(
+        &mut self,
+        results: &mut PlanResults,
+        folder: &mut Folder,
+    ) -> Result<Vec<Figure>, RunError> {
+        write_checks(folder, Identity::by_profile(&results.plan), results)?;
+        Ok(figure::figures(results, &self.0))
+    }
+
+    fn document(
+        &self,
+        results: &PlanResults,
+        figures: &[Figure],
+        folder: Option<&Folder>,
+    ) -> Document {
+        document::replay(results, &self.0, figures, folder)
+    }
+
+    fn add_fields(&self, json: &mut Value) {
+        json["event_limit_reached_ns"] = json!(self.0.cut_at());
+    }
 }
 
 /// Plans a sweep, and runs it.
@@ -109,46 +155,58 @@ pub(crate) fn run_sweep(
 ) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &plan.axes, &options.output);
     check_with_progress(plan, !options.output.quiet)?;
-    if plan.find.is_some() {
+    if plan.find().is_some() {
         return find::run(plan, options, remote);
     }
 
-    let mut folder = options.claim_folder(plan, plan.sweep_command(), Rerun::SameResults)?;
-    let identity = Identity::by_cell(plan);
-    let (results, failed_run) = with_progress(!options.output.quiet, |control| {
-        let (path, _temporary) = parts_path(folder.as_ref())?;
-        let parts: Parts<'_> = options.open_parts(plan, &path, control)?;
-        match remote.session() {
-            Some(mut session) => session.run(&parts)?,
-            None => parts.run(&run_unobserved)?,
-        }
+    options.execute(
+        plan,
+        plan.command_line(),
+        Rerun::SameResults,
+        remote,
+        |driver, mut folder| {
+            let table = table_in(folder.as_deref_mut(), |folder| {
+                RunTables::create(folder, Identity::by_cell(plan), None)
+            });
+            let (mut results, ()) = driver.run(plan, AllRuns, table)?;
 
-        let mut results = tabulate(
-            parts.records(),
-            folder.as_mut(),
-            identity,
-            None,
-            |records| PlanResults::of_sweep(plan, records),
-        )?;
-        match &mut folder {
-            Some(folder) => write_differences(folder, &parts, &mut results)?,
-            None => results.compare(&parts, |_| Ok(()))?,
-        }
-        results.rank_keys(&parts)?;
-        results.explain(&mut Budget::new(plan.threads, control))?;
-        let failed_run = observe_worst_failure(&results, control)?;
-        Ok::<_, RunError>((results, failed_run))
-    })?;
-
-    // The figures of a sweep show no single run.
-    let details = Details::default();
-    options.report(
-        folder,
-        identity,
-        results,
-        &details,
-        |results, figures, folder| document::sweep(results, &failed_run, figures, folder),
+            let path = driver.parts.expect("a command saves its runs");
+            let parts = Parts::new(plan, path, driver.control);
+            match folder {
+                Some(folder) => write_differences(folder, &parts, &mut results)?,
+                None => results.compare(&parts, |_| Ok(()))?,
+            }
+            results.rank_keys(&parts)?;
+            let failed_run = observe_worst_failure(&results, driver.control)?;
+            Ok((results, Sweep(failed_run)))
+        },
     )
+}
+
+/// The report of a sweep, with the details of its worst run if that failed.
+struct Sweep(Details);
+
+impl Report for Sweep {
+    fn write(
+        &mut self,
+        results: &mut PlanResults,
+        folder: &mut Folder,
+    ) -> Result<Vec<Figure>, RunError> {
+        write_checks(folder, Identity::by_cell(&results.plan), results)?;
+        write_map(folder, results)?;
+        write_effects(folder, results)?;
+        // The figures of a sweep show no single run.
+        Ok(figure::figures(results, &Details::default()))
+    }
+
+    fn document(
+        &self,
+        results: &PlanResults,
+        figures: &[Figure],
+        folder: Option<&Folder>,
+    ) -> Document {
+        document::sweep(results, &self.0, figures, folder)
+    }
 }
 
 /// Repeats the worst run of a complete sweep for its details, if it failed.
@@ -159,159 +217,112 @@ fn observe_worst_failure(results: &PlanResults, control: Control<'_>) -> Result<
     };
 
     set_activity("recording the worst run for the report");
-    let cell = results.plan.prepare(worst.cell)?;
-    let log = RunLog::new(cell.layout.clone());
-    let run = observe(&cell, worst.worst_seed, None, log, &mut |_| {
-        !control.is_stopped()
-    })?;
-    let runs: Vec<_> = run.into_iter().collect();
-    Ok(Details { runs })
+    let repeat = Repeat::of(&results.plan, worst.cell, worst.worst_seed)?.with_samples();
+    let run = details(&repeat, RunLog::new(repeat.cell.layout.clone()), control)?;
+    Ok(Details {
+        runs: run.into_iter().collect(),
+    })
 }
 
-/// Does the missing runs of a replay, and writes the tables of all. The details are those of the worst seed.
-fn run_observed(
-    options: &RunArgs,
-    plan: &Plan,
-    folder: Option<&mut Folder>,
-    control: Control<'_>,
-) -> Result<(PlanResults, Details), RunError> {
-    let (path, _temporary) = parts_path(folder.as_deref())?;
-    let has_files = folder.is_some();
-    let events_of = |plan| {
-        has_files.then_some(EventFiles {
-            identity: Identity::by_profile(plan),
-            parts: &path,
-        })
-    };
-    let mut parts: Parts<'_> = options.open_parts(plan, &path, control)?;
-    let length = TrialLength::default();
-    let warn_if_long = |cell: &Cell| {
-        if length.turns_long(plan, cell) && !options.output.quiet {
-            progress::note(&long_trial_note(plan));
-        }
-    };
-    let mut kept_runs = record(plan, &parts, events_of(plan).as_ref(), &warn_if_long)?;
+/// Observes the runs of a replay.
+struct Recorder<'a> {
+    plan: &'a Plan,
+    /// `None` with `--no-files`.
+    events: Option<EventFiles<'a>>,
+    /// `None` with `--quiet`.
+    length: Option<TrialLength>,
+    /// By cell: the details of the first or only seed, so that it need not run again for the figures.
+    kept: Mutex<BTreeMap<usize, RunDetails>>,
+}
 
-    let trial = SeedTrial::run(plan, parts.records(), control)?;
-    let shown = trial.as_ref().map(|trial| trial.shown_plan(plan));
-    let shown = shown.filter(|shown| shown.seeds != plan.seeds);
-    if let Some(shown) = &shown {
-        // A further seed has failed or is incomplete. Its runs replace those of the first seed, also in the parts.
-        kept_runs.clear();
-        parts = Parts::open(shown, &path, control)?;
-        kept_runs = record(shown, &parts, events_of(shown).as_ref(), &|_| ())?;
+impl Recorder<'_> {
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<usize, RunDetails>> {
+        self.kept.lock().expect("no thread has panicked")
     }
-    let plan = shown.as_ref().unwrap_or(plan);
 
-    let events = events_of(plan);
-    let identity = Identity::by_profile(plan);
-    let mut results = tabulate(
-        parts.records(),
-        folder,
-        identity,
-        events.as_ref(),
-        |records| PlanResults::of_trial(plan, trial, records),
-    )?;
-    results.explain(&mut Budget::new(plan.threads, control))?;
-
-    set_activity("recording the run for the report");
-    let kept_runs = Mutex::new(kept_runs);
-    let seed = match results.worst_cell() {
-        Some(cell) if results.is_complete() => cell.worst_seed,
-        _ => return Ok((results, Details::default())),
-    };
-    let runs = parallel(plan.threads, plan.cells(), |cell| {
-        let kept_run = kept_runs
-            .lock()
-            .expect("no thread has panicked")
-            .remove(&(cell, seed));
-        // Following every record is slow, so a run is repeated for that only if a story needs it.
-        let needs_writes = results
-            .checks
-            .iter()
-            .any(|total| total.cell == Some(cell) && story::needs_writes(&total.check));
-        if kept_run.is_some() && !needs_writes {
-            return Ok(kept_run);
+    /// Passes the events of a run to its log and its files. Returns `None` after an interrupt.
+    fn record(
+        &self,
+        cell: &Cell,
+        seed: u64,
+        run: &mut ObservedRun<'_>,
+    ) -> Result<Option<RunRecord>, RunError> {
+        let is_first = seed == self.plan.seeds.first;
+        let is_kept = is_first || self.plan.seeds.count == 1;
+        let mut log = RunLog::new(cell.layout.clone());
+        if is_kept {
+            self.kept().remove(&cell.number);
+            log = self.log_with_samples(cell);
         }
 
-        // Free the memory of the old log before the new one grows.
-        drop(kept_run);
-        let cell = plan.prepare(cell)?;
-        let log = log_with_samples(plan, &cell);
-        let log = if needs_writes { log.with_writes() } else { log };
-        observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
-    })?;
-    Ok((results, Details { runs }))
-}
-
-/// Says that the seeds of a test take long, and how to run only one.
-fn long_trial_note(plan: &Plan) -> String {
-    let seeds = plan.trial.unwrap_or(plan.seeds);
-    format!(
-        "note: this test runs {} seeds, and they are large, so that takes a while; --seed {} runs only the first",
-        seeds.count, seeds.first
-    )
-}
-
-/// Does the missing runs of `parts`, and writes their `events`. Returns the details of the first seed by cell and seed.
-///
-/// That seed is often the only one, so it need not run again for the figures. `on_work` is called at each
-/// cancellation check.
-fn record(
-    plan: &Plan,
-    parts: &Parts<'_>,
-    events: Option<&EventFiles<'_>>,
-    on_work: &(dyn Fn(&Cell) + Sync),
-) -> Result<BTreeMap<(usize, u64), RunDetails>, RunError> {
-    let kept_runs = Mutex::new(BTreeMap::new());
-    parts.run(&|cell, seed, keep_going| {
-        let is_kept = seed == plan.seeds.first;
-        let log = if is_kept {
-            log_with_samples(plan, cell)
-        } else {
-            RunLog::new(cell.layout.clone())
+        let run_with = |rows: &mut dyn Observer, has_write_failed: &dyn Fn() -> bool| {
+            let keep_going = || {
+                if is_first {
+                    self.warn_if_long(cell);
+                }
+                !has_write_failed()
+            };
+            let run = run(&mut Tee::new(&mut log, rows), &keep_going)?;
+            Ok(run.map(|run| RunDetails::new(cell, run, log)))
         };
-        let run = observe(cell, seed, events, log, &mut |now| {
-            on_work(cell);
-            keep_going(now)
-        })?;
-        let record = run.as_ref().map(|run| run.record.clone());
-        if is_kept && let Some(run) = run {
-            let mut kept_runs = kept_runs.lock().expect("no thread has panicked");
-            kept_runs.insert((cell.number, seed), run);
-        }
+        let details = match &self.events {
+            Some(files) => files.write(cell, seed, run_with)?,
+            None => run_with(&mut NoObserver, &|| false)?,
+        };
+
+        let record = details.as_ref().map(|run| run.record.clone());
+        self.kept()
+            .extend(details.filter(|_| is_kept).map(|run| (cell.number, run)));
         Ok(record)
-    })?;
-    Ok(kept_runs.into_inner().expect("no thread has panicked"))
-}
+    }
 
-/// Returns an empty log that also keeps the samples for figures.
-fn log_with_samples(plan: &Plan, cell: &Cell) -> RunLog {
-    RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len())
-}
+    /// Says once that the seeds of a test take long, and how to run only one.
+    fn warn_if_long(&self, cell: &Cell) {
+        if let Some((length, seeds)) = self.length.as_ref().zip(self.plan.further_seeds())
+            && length.turns_long(seeds, cell)
+        {
+            progress::note(&format!(
+                "note: this test runs {} seeds, and they are large, so that takes a while; --seed {} runs only the first",
+                seeds.count, seeds.first
+            ));
+        }
+    }
 
-/// Does one run of a replay, and passes its events to `log` and `files`. Returns `None` after an interrupt.
-fn observe(
-    cell: &Cell,
-    seed: u64,
-    files: Option<&EventFiles<'_>>,
-    mut log: RunLog,
-    keep_going: &mut dyn FnMut(SimTime) -> bool,
-) -> Result<Option<RunDetails>, RunError> {
-    let run_with = |rows: &mut dyn Observer, has_write_failed: &dyn Fn() -> bool| {
-        let keep_going = &mut |now| !has_write_failed() && keep_going(now);
-        let run = isrlab_runner::run(
-            cell,
-            seed,
-            Sampling::Always,
-            &mut Tee::new(&mut log, rows),
-            keep_going,
-        )?;
-        Ok(run.map(|run| RunDetails::new(cell, run, log)))
-    };
+    /// Returns an empty log that also keeps the samples for figures.
+    fn log_with_samples(&self, cell: &Cell) -> RunLog {
+        RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, self.plan.profiles.len())
+    }
 
-    match files {
-        Some(files) => files.write(cell, seed, run_with),
-        None => run_with(&mut NoObserver, &|| false),
+    /// Returns the details of each cell with the worst seed; none unless the results are complete.
+    fn details_of_worst_seed(
+        &self,
+        results: &PlanResults,
+        control: Control<'_>,
+    ) -> Result<Details, RunError> {
+        set_activity("recording the run for the report");
+        let seed = match results.worst_cell() {
+            Some(cell) if results.is_complete() => cell.worst_seed,
+            _ => return Ok(Details::default()),
+        };
+
+        let runs = parallel(self.plan.threads, self.plan.cells(), |cell| {
+            // Following every record is slow, so a run is repeated for that only if a story needs it.
+            let mut checks = results.checks.iter();
+            let needs_writes =
+                checks.any(|total| total.cell == Some(cell) && story::needs_writes(&total.check));
+            let kept = self.kept().remove(&cell);
+            if let Some(run) = kept.filter(|run| run.record.seed == seed && !needs_writes) {
+                return Ok(Some(run));
+            }
+
+            let repeat = Repeat::of(self.plan, cell, seed)?.with_samples();
+            let log = self.log_with_samples(&repeat.cell);
+            details(
+                &repeat,
+                if needs_writes { log.with_writes() } else { log },
+                control,
+            )
+        })?;
+        Ok(Details { runs })
     }
 }

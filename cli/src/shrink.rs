@@ -77,7 +77,12 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     } else {
         Violations::Unexpected
     };
-    let files = write_shrunk(&shrunk, &path, violations)?;
+    let files = write_shrunk(
+        &shrunk,
+        crate::details::story_of_shrunk(&shrunk)?,
+        &path,
+        violations,
+    )?;
 
     // Only an interrupt leaves the result without runs of other seeds.
     let code = match shrunk.other_seeds {

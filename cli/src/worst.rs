@@ -1,22 +1,24 @@
 //! `isrlab worst`: tries each fault of a table on the user's cluster, ranks them, and saves the worst as scenarios.
 
 use clap::Args;
-use isrlab_reports::run_log::{Details, RunDetails, RunLog};
-use isrlab_reports::table::{Identity, WorstTable};
-use isrlab_reports::{document, ranking};
+use isrlab_reports::document::{self, Document};
+use isrlab_reports::figure::{self, Figure};
+use isrlab_reports::ranking;
+use isrlab_reports::run_log::RunLog;
+use isrlab_reports::table::{Identity, WorstTable, write_checks};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::heavy_load;
+use isrlab_runner::worst::{self, WorstFaults};
 use isrlab_runner::{
-    Budget, Control, ExitCode, Plan, PlanResults, RankedRun, Reason, RunError, Sampling, Status,
-    worst,
+    Control, ExitCode, Plan, PlanResults, RankedRun, Ranking, Reason, Repeat, RunError, Status,
 };
 use isrlab_scenarios::ByDefault;
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
 
-use crate::execute::{Remote, Rerun, RunArgs, parts_path};
+use crate::details::details;
+use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::output::Error;
-use crate::progress::with_progress;
 use crate::scenario::print_notes_for;
 use crate::{examples, interrupt};
 
@@ -62,42 +64,41 @@ pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<Exi
         options.output.note(&format!("note: {advice}"));
     }
 
-    let mut folder = options.claim_folder(plan, plan.worst_command(), Rerun::SameResults)?;
-    let identity = Identity::by_cell(plan);
-    let mut results = with_progress(!options.output.quiet, |control| {
-        let (path, _temporary) = parts_path(folder.as_ref())?;
-        let mut rounds = options.open_rounds(plan, &path, remote, control);
-        worst::run(plan, &mut rounds)?;
-
-        let table = folder
-            .as_mut()
-            .map(|folder| WorstTable::create(folder, identity));
-        let mut table = table.transpose()?;
-        let records = rounds.records().map(|record| {
-            let record = worst::judged(plan, record?);
-            table.as_mut().map_or(Ok(()), |table| table.add(&record))?;
-            Ok(record)
-        });
-        let mut results = PlanResults::of_worst(&rounds.plan(), records)?;
-        table.map_or(Ok(()), WorstTable::commit)?;
-
-        if let Some(ranking) = &mut results.ranking {
-            ranking.select_rows(plan, &mut |run| find_reason(plan, run, control))?;
-        }
-        results.explain(&mut Budget::new(plan.threads, control))?;
-        Ok::<_, RunError>(results)
-    })?;
-
-    if let Some(folder) = &mut folder {
-        save_scenarios(&mut results, folder)?;
-    }
-    options.report(
-        folder,
-        identity,
-        results,
-        &Details::default(),
-        document::worst,
+    options.execute(
+        plan,
+        plan.command_line(),
+        Rerun::SameResults,
+        remote,
+        |driver, folder| {
+            let table = table_in(folder, |folder| {
+                WorstTable::create(folder, Identity::by_cell(plan))
+            });
+            let (results, mut ranking) = driver.run(plan, WorstFaults, table)?;
+            ranking.select_rows(plan, &mut |run| find_reason(plan, run, driver.control))?;
+            Ok((results, ranking))
+        },
     )
+}
+
+impl Report for Ranking {
+    fn write(
+        &mut self,
+        results: &mut PlanResults,
+        folder: &mut Folder,
+    ) -> Result<Vec<Figure>, RunError> {
+        save_scenarios(results, self, folder)?;
+        write_checks(folder, Identity::by_cell(&results.plan), results)?;
+        Ok(figure::of_worst(&results.plan, self))
+    }
+
+    fn document(
+        &self,
+        results: &PlanResults,
+        figures: &[Figure],
+        folder: Option<&Folder>,
+    ) -> Document {
+        document::worst(results, self, figures, folder)
+    }
 }
 
 /// Repeats a run for its events, and returns the reason for its longest outage; it is empty after an interrupt.
@@ -105,24 +106,20 @@ fn find_reason(plan: &Plan, run: &RankedRun, control: Control<'_>) -> Result<Rea
     if control.is_stopped() {
         return Ok(Reason::default());
     }
-    let mut cell = plan.prepare(run.cell)?;
-    cell.end_load_at(run.duration_ns);
-
-    let mut log = RunLog::new(cell.layout.clone());
-    let keep_going = &mut |_| !control.is_stopped();
-    let repeated = isrlab_runner::run(&cell, run.seed, Sampling::ForChecks, &mut log, keep_going)?;
-    let details = repeated.map(|repeated| RunDetails::new(&cell, repeated, log));
+    let repeat = Repeat::of(plan, run.cell, run.seed)?.ending_load_at(run.duration_ns);
+    let details = details(&repeat, RunLog::new(repeat.cell.layout.clone()), control)?;
     Ok(details
         .and_then(|details| details.main_reason())
         .unwrap_or_default())
 }
 
 /// Saves each run that the table shows or that a violated check quotes, and gives those checks their commands.
-fn save_scenarios(results: &mut PlanResults, folder: &mut Folder) -> Result<(), RunError> {
+fn save_scenarios(
+    results: &mut PlanResults,
+    ranking: &mut Ranking,
+    folder: &mut Folder,
+) -> Result<(), RunError> {
     let plan = &results.plan;
-    let Some(ranking) = &mut results.ranking else {
-        return Ok(());
-    };
     let rows = ranking.rows.iter();
     let shown = rows.flat_map(|row| row.runs().iter().chain([&row.worst]));
     let mut runs: Vec<_> = shown.map(|shown| shown.run.clone()).collect();

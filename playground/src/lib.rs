@@ -293,8 +293,7 @@ fn run_plan(
     let plan = plan.with_further_seeds();
 
     let details = record(&plan, control)?;
-    let results =
-        PlanResults::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
+    let results = PlanResults::of(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
     let document = document::replay(&results, &details, &[], None);
     let is_shown = |section: &&Section| {
         !["question", "about", "metrics", "reproduce", "stories"].contains(&section.id)

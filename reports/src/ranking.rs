@@ -125,7 +125,7 @@ pub(crate) fn why_in_row(
 /// Says how many seeds ran, such as `3 seeds each`.
 pub(crate) fn seeds(plan: &Plan) -> String {
     let seeds = counted(plan.seeds.count, "seed");
-    let has_pairs = plan.faults.iter().any(|faults| faults.faults_max > 1);
+    let has_pairs = plan.faults_max() > Some(1);
     if has_pairs && plan.seeds.count > 1 {
         format!("{seeds} for each single fault and for the worst pairs")
     } else {

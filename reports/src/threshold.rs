@@ -17,13 +17,14 @@ const DECIMALS: usize = 9;
 pub(crate) struct Thresholds<'a> {
     pub results: &'a PlanResults,
     pub find: &'a Find,
+    /// The result of each search, in the order of their cells.
+    pub all: &'a [Threshold],
 }
 
 impl<'a> Thresholds<'a> {
-    /// Returns `None` for a command without `--find`.
-    pub(crate) fn of(results: &'a PlanResults) -> Option<Self> {
-        let find = results.plan.find.as_deref()?;
-        Some(Thresholds { results, find })
+    pub(crate) fn new(results: &'a PlanResults, all: &'a [Threshold]) -> Self {
+        let find = results.plan.find().expect("only --find has thresholds");
+        Thresholds { results, find, all }
     }
 
     pub(crate) fn axis(self) -> &'a Axis {
@@ -33,8 +34,9 @@ impl<'a> Thresholds<'a> {
     /// Returns the search that stands for one of the plan's [first cells](isrlab_runner::Plan::first_cells).
     pub(crate) fn at(self, cell: usize) -> &'a Threshold {
         let source = self.results.plan.source(cell);
-        let all = &self.results.thresholds;
-        &all[all.partition_point(|threshold| threshold.cell < source)]
+        &self.all[self
+            .all
+            .partition_point(|threshold| threshold.cell < source)]
     }
 
     /// Returns the value with this index, in the unit of the key's column.
@@ -139,7 +141,7 @@ impl<'a> Thresholds<'a> {
 
     /// Returns an object for each search. Its numbers are in the unit of the key's column.
     pub(crate) fn json(self) -> Value {
-        let objects = self.results.thresholds.iter().map(|threshold| {
+        let objects = self.all.iter().map(|threshold| {
             let numbers = self.numbers(threshold);
             let tried = threshold.tried.iter().map(|(&value, tally)| {
                 json!({ "value": self.number(value), "runs": tally.runs, "met": tally.met })

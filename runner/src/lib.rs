@@ -1,9 +1,8 @@
 //! Runs many simulations, and returns their results as values.
 //!
-//! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run`] does one run, and returns its metrics
-//! and [`Check`]s. [`Parts`] does all runs of a plan, on threads or on [`dask`], and saves them so that a repeated
-//! command continues. [`Rounds`] does that for a command that chooses its runs from earlier results.
-//! [`PlanResults`] adds them up, for a replay, a sweep and a search ([`fuzz`]) alike.
+//! A [`Plan`] is a scenario with profiles, varied keys and seeds. A [`Strategy`] chooses its runs, and the [`Driver`]
+//! does them: in [`Parts`] that a repeated command continues, on threads or on [`dask`]. [`PlanResults`] adds them up.
+//! [`Repeat`] does one run again, with a change or an observer. [`fuzz`] has campaigns instead of a strategy.
 //!
 //! Results do not depend on threads, workers or interrupts. Memory does not grow with the number of seeds.
 
@@ -17,21 +16,27 @@ pub use error::RunError;
 pub use execution::budget::Budget;
 pub use execution::comparison::ProfileComparison;
 pub use execution::control::{ClassicsProgress, Control, PlanProgress, Repeating, parallel};
+pub use execution::driver::{
+    Driver, ObservedRun, Recorder, Records, Rounds, RunRemotely, RunTable, Strategy, no_table,
+};
 pub use execution::effects::{Effect, EffectKind, KeyStep, RANKED_KEYS_MIN};
 pub use execution::evaluate::of_expectation;
 pub use execution::parts::{Finished, PartSizes, Parts};
-pub use execution::plan::{Cell, FaultDimension, Find, Plan, RestoredPlan, Seeds, options, quoted};
+pub use execution::plan::{
+    Cell, FaultDimension, Find, Mode, Plan, RestoredPlan, Seeds, options, quoted,
+};
 pub use execution::ranking::{
     Damage, Explained, MainViolation, RankedRun, Ranking, RankingRow, Reason,
 };
+pub use execution::repeat::Repeat;
 pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};
-pub use execution::rounds::Rounds;
 pub use execution::run::{
     FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
 };
-pub use execution::seed_trial::{SeedTrial, TrialEnd, TrialLength};
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
+pub use search::all_runs::AllRuns;
+pub use search::further_seeds::{FurtherSeeds, TrialLength};
 pub use search::{fuzz, shrink, threshold, worst};
 // The results of this crate consist of these types.
 pub use isrlab_verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};

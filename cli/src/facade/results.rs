@@ -1,16 +1,16 @@
 //! The results that the library returns for simulations: the metrics and checks of each run, and their totals.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Duration;
 
-use isrlab_runner::{
-    Budget, Check, CheckTotal, Control, Outcome, Plan, PlanResults, RunRecord, SeedTrial,
-};
+use isrlab_runner::{Check, CheckTotal, Driver, Outcome, Plan, RunRecord, Strategy};
 use isrlab_scenarios::similar_metrics;
 use isrlab_sim::summary::metric::{METRICS, MetricUnit, MetricValue};
 
 use super::error::Error;
+
+/// The most runs of one call. Unlike the command, the library keeps the record of each run in memory.
+const RUNS_MAX: usize = 1_000_000;
 
 /// The results of a replay or a sweep. All runs are kept in memory.
 ///
@@ -36,20 +36,24 @@ pub struct Results {
 }
 
 impl Results {
-    /// Adds up the finished runs of `plan`, tries its further seeds, and explains the failures. Appends the scenario's notes to `notes`.
-    pub(crate) fn new(
+    /// Checks `plan`, and does the runs that `strategy` chooses in memory. Appends the scenario's notes to `notes`.
+    pub(crate) fn of(
         plan: &Plan,
-        records: Vec<RunRecord>,
+        strategy: impl Strategy,
         mut notes: Vec<String>,
     ) -> Result<Self, Error> {
-        let trial = SeedTrial::run(plan, records.iter().cloned().map(Ok), Control::default())?;
-        let (shown, records) = match &trial {
-            Some(trial) => (&trial.shown_plan(plan), trial.shown_runs().to_vec()),
-            None => (plan, records),
-        };
-        let Ok(mut totals) =
-            PlanResults::of_trial::<Infallible>(shown, trial, records.iter().cloned().map(Ok));
-        totals.explain(&mut Budget::new(plan.threads, Control::default()))?;
+        if plan.runs() > RUNS_MAX {
+            return Err(Error::Invalid(format!(
+                "there are {} runs; the library does at most {RUNS_MAX}, so use fewer seeds or values, or `isrlab sweep`",
+                plan.runs()
+            )));
+        }
+        let driver = Driver::default();
+        plan.check(driver.control)?;
+
+        let mut records = Vec::new();
+        let table = Some(&mut records);
+        let (totals, _) = driver.run(plan, strategy, || Ok(table))?;
 
         let cell = |number| totals.cell(number).expect("the cell has a run");
         let run = |record: RunRecord| Run {

@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use isrlab_protocol::membership::IsrRule;
-use isrlab_runner::{Control, Gate, Plan, Sampling, cores, parallel, run, run_unobserved};
+use isrlab_runner::{
+    AllRuns, FurtherSeeds, Gate, Plan, PlanResults, Records, Repeat, Rounds, RunError, Strategy,
+    cores,
+};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes, OutsideFiles};
 use isrlab_settings::{FileKind, LOADERS};
@@ -178,8 +181,8 @@ impl Scenario {
     pub fn replay(&self) -> Result<Results, Error> {
         let (plan, notes) = self.plan()?;
         match self.seeds {
-            Some(_) => run_all(&plan, notes),
-            None => run_all(&plan.with_further_seeds(), notes),
+            Some(_) => Results::of(&plan, AllRuns, notes),
+            None => Results::of(&plan.with_further_seeds(), FurtherSeeds::default(), notes),
         }
     }
 
@@ -191,7 +194,7 @@ impl Scenario {
     /// As for [`replay`](Self::replay). All combinations are checked before the first run.
     pub fn sweep(&self, vary: &[&str]) -> Result<Results, Error> {
         let (plan, notes) = self.plan()?;
-        run_all(&plan.into_sweep(vary, self.seeds)?, notes)
+        Results::of(&plan.into_sweep(vary, self.seeds)?, AllRuns, notes)
     }
 
     /// Replays one run, and passes its events to `observer`.
@@ -212,20 +215,7 @@ impl Scenario {
                 plan.runs()
             )));
         }
-        plan.check(Control::default())?;
-
-        let run = run(
-            &plan.prepare(0)?,
-            plan.seeds.first,
-            Sampling::Always,
-            observer,
-            &mut |_| true,
-        )?;
-        Results::new(
-            &plan,
-            run.map(|run| run.record).into_iter().collect::<Vec<_>>(),
-            notes,
-        )
+        Results::of(&plan, Observed(observer), notes)
     }
 
     /// Returns the plan of a replay, and the notes about its options.
@@ -246,23 +236,20 @@ impl Scenario {
     }
 }
 
-/// The most runs of one call. Unlike the command, the library keeps the record of each run in memory.
-const RUNS_MAX: usize = 1_000_000;
+/// Does the only run of a plan on this thread, because the user's observer may not move to another.
+struct Observed<'a>(&'a mut dyn Observer);
 
-/// Validates `plan`, and does all its runs in parallel.
-fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
-    if plan.runs() > RUNS_MAX {
-        return Err(Error::Invalid(format!(
-            "there are {} runs; the library does at most {RUNS_MAX}, so use fewer seeds or values, or `isrlab sweep`",
-            plan.runs()
-        )));
+impl Strategy for Observed<'_> {
+    type Findings = ();
+
+    fn run(&mut self, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+        let plan = rounds.plan();
+        let repeat = Repeat::of(plan, 0, plan.seeds.first)?.with_samples();
+        let run = repeat.run(self.0, &mut |_| true)?;
+        rounds.replace(vec![run.ok_or(RunError::Interrupted)?.record])
     }
-    plan.check(Control::default())?;
 
-    let records = parallel(plan.threads, plan.runs(), |number| {
-        let (cell, seed) = plan.run(number);
-        run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
-            .map_err(|error| plan.in_cell(cell, error))
-    })?;
-    Results::new(plan, records, notes)
+    fn add_up(self, plan: &Plan, records: Records<'_>) -> Result<(PlanResults, ()), RunError> {
+        AllRuns.add_up(plan, records)
+    }
 }

@@ -476,7 +476,6 @@ fn times_applied(run: &RealRun, fault: &str) -> u64 {
 mod tests {
     use isrlab_logs::Logs;
     use isrlab_protocol::properties::Property;
-    use isrlab_runner::folder::CommandKind;
     use isrlab_runner::{Plan, Strictness};
     use isrlab_scenarios::Scenario;
     use isrlab_sim::event::Evaluation;
@@ -486,7 +485,7 @@ mod tests {
 
     fn real_cell(scenario: Scenario) -> Cell {
         let mut plan = Plan::replay(scenario, "t");
-        plan.kind = CommandKind::Reproduce;
+        plan.mode = isrlab_runner::Mode::Reproduce;
         plan.prepare(0).unwrap()
     }
 

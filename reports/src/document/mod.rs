@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 use isrlab_runner::{Outcome, quoted};
 use maud::{Markup, html};
-pub use runs::{ExternalRuns, replay, replay_command, search, sweep, worst};
+pub use runs::{ExternalRuns, replay, replay_command, search, sweep, thresholds, worst};
 use serde_json::Value;
 pub use shrink::shrink;
 use table::Table;

@@ -24,7 +24,8 @@ mod worst;
 
 pub use chart::Drawing;
 pub(crate) use chart::WIDTH;
-use isrlab_runner::{Plan, PlanResults};
+use isrlab_runner::threshold::Threshold;
+use isrlab_runner::{Plan, PlanResults, Ranking, Seeds};
 use isrlab_sim::summary::metric::MetricId;
 pub use lanes::{lanes, periods_with};
 pub use model::{
@@ -43,27 +44,40 @@ pub fn figures(results: &PlanResults, details: &Details) -> Vec<Figure> {
     let mut figures = of_replay(details);
 
     // The figures of a replay show only one seed.
-    let mut inputs = if !figures.is_empty() && plan.seeds.count > 1 {
+    let seeds = if !figures.is_empty() && plan.seeds.count > 1 {
         format!(
             "seed {} (of {} seeds, the one with the worst result)",
             details.runs[0].record.seed, plan.seeds.count
         )
     } else {
-        let seeds = match plan.find {
-            Some(_) => results.seeds_judged(),
-            None => plan.seeds,
-        };
-        crate::human::seeds(seeds.first, seeds.count)
+        seeds_text(plan.seeds)
     };
     let grid = Grid::new(results);
-    figures.extend(match (&results.ranking, Thresholds::of(results)) {
-        (Some(ranking), _) => worst::figures(plan, ranking),
-        (_, Some(found)) => thresholds::figures(found),
-        _ if grid.is_ranked() => effects::figures(&grid),
-        _ => sweep::figures(&grid),
+    figures.extend(if grid.is_ranked() {
+        effects::figures(&grid)
+    } else {
+        sweep::figures(&grid)
     });
+    with_inputs(figures, plan, seeds)
+}
 
-    // Each figure is also a file of its own, so it names its scenario and its inputs.
+/// Builds the figures of `sweep --find`.
+pub fn of_thresholds(results: &PlanResults, found: &[Threshold]) -> Vec<Figure> {
+    let figures = thresholds::figures(Thresholds::new(results, found));
+    with_inputs(figures, &results.plan, seeds_text(results.seeds_judged()))
+}
+
+/// Builds the figures of `isrlab worst`.
+pub fn of_worst(plan: &Plan, ranking: &Ranking) -> Vec<Figure> {
+    with_inputs(worst::figures(plan, ranking), plan, seeds_text(plan.seeds))
+}
+
+fn seeds_text(seeds: Seeds) -> String {
+    crate::human::seeds(seeds.first, seeds.count)
+}
+
+/// Each figure is also a file of its own, so it names its scenario and its `inputs`, which begin with the seeds.
+fn with_inputs(mut figures: Vec<Figure>, plan: &Plan, mut inputs: String) -> Vec<Figure> {
     let mut overrides = plan.overrides();
     overrides.retain(|assignment| !is_varied(plan, assignment));
     if !overrides.is_empty() {

@@ -117,7 +117,7 @@ fn curve(thresholds: Thresholds<'_>) -> Option<Figure> {
     let x_key = axes.position_max_by_key(|axis| axis.values().len())?;
     let key = AxisQuantity::new(&plan.axes[x_key], &plan.scenario.file().producers);
 
-    let found = thresholds.results.thresholds.iter();
+    let found = thresholds.all.iter();
     let numbers = found.filter_map(|threshold| thresholds.numbers(threshold));
     let numbers = numbers.flatten().collect_vec();
     let (y, ticks) = Placement::of(numbers.iter().copied())?.with_round_ends();
@@ -251,7 +251,7 @@ fn line(
 /// Returns a sentence for each profile that lacks points, with the answers there.
 fn missing_points(thresholds: Thresholds<'_>) -> Vec<String> {
     let results = thresholds.results;
-    let all = results.thresholds.iter();
+    let all = thresholds.all.iter();
     let missing = all.filter(|threshold| thresholds.numbers(threshold).is_none());
     let by_profile = grouped(missing.map(|threshold| {
         let profile = results.plan.profile(threshold.cell).name();
@@ -271,7 +271,7 @@ fn omitted_panels(panels: usize) -> Option<String> {
 
 /// Draws the share of the runs that met the condition at each value. Of many searches, it shows those without an answer.
 fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
-    let all = &thresholds.results.thresholds;
+    let all = thresholds.all;
     let is_shown = |threshold: &&Threshold| {
         let is_open = matches!(threshold.answer, Some(Answer::Several | Answer::Unclear));
         threshold.runs() > 0 && (all.len() <= PANELS_MAX || is_open)

@@ -11,11 +11,8 @@ mod write;
 
 use std::cmp::Reverse;
 
-use isrlab_protocol::Profile;
 use isrlab_protocol::properties::Property;
-use isrlab_runner::layout::Layout;
-use isrlab_runner::shrink::{Shrunk, observe};
-use isrlab_runner::{Check, CheckId, Finding, RunError, Violation};
+use isrlab_runner::{Cell, Check, CheckId, Finding, FinishedRun, Violation};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Cause, Change, PartitionIndex};
@@ -56,32 +53,26 @@ pub struct Story {
 }
 
 impl Story {
-    /// Runs a scenario, and tells the story of one finding. Returns `None` if the run does not have it.
+    /// Tells the story of one finding in a run of `cell`. Returns `None` if the run does not have it.
     ///
-    /// With `fails_without_faults`, the story of an expectation says so.
-    ///
-    /// # Errors
-    /// As for [`observe`].
+    /// `log` must have observed the run [with its writes](RunLog::with_writes). With `fails_without_faults`, the story
+    /// of an expectation says so.
     pub fn of(
-        scenario: &Scenario,
-        profile: &Profile,
+        cell: &Cell,
+        FinishedRun { record, summary }: &FinishedRun,
+        log: &RunLog,
         finding: &Finding,
         fails_without_faults: bool,
-    ) -> Result<Option<Story>, RunError> {
-        let spec = scenario.cluster_spec(profile)?;
-        let mut log = RunLog::new(Layout::of(&spec).into()).with_writes();
-        let (checks, summary) = observe(scenario, profile, &mut log)?;
-
+    ) -> Option<Story> {
+        let Cell { scenario, spec, .. } = cell;
         let is_wanted = |check: &&Check| Finding::of(check).as_ref() == Some(finding);
-        let Some(check) = checks.iter().find(is_wanted) else {
-            return Ok(None);
-        };
+        let check = record.checks.iter().find(is_wanted)?;
         let violation = check.violation.as_deref();
         let run = LoggedRun {
-            log: &log,
-            spec: &spec,
+            log,
+            spec,
             faults: &scenario.file().faults,
-            summary: &summary,
+            summary,
         };
 
         // A failed expectation has no partition of its own, so choose the one that shows the most.
@@ -118,27 +109,10 @@ impl Story {
         paragraphs.push(ending);
 
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
-        Ok(Some(Story {
+        Some(Story {
             diagram: diagram(&drawn.concat(), brokers, &headline),
             headline,
             paragraphs,
-        }))
-    }
-
-    /// Tells the story of the shrinker's result, like [`Story::of`].
-    ///
-    /// # Errors
-    /// If its run cannot be repeated.
-    pub fn of_shrunk(shrunk: &Shrunk) -> Result<Story, RunError> {
-        let finding = &shrunk.finding;
-        let story = Story::of(
-            &shrunk.scenario,
-            &shrunk.profile,
-            finding,
-            shrunk.fails_without_faults,
-        )?;
-        story.ok_or_else(|| {
-            RunError::refused(format!("the run does not have the finding {finding}"))
         })
     }
 

@@ -40,16 +40,16 @@ pub enum Violations {
     Unexpected,
 }
 
-/// Writes the scenario to `path`, which should end in `.toml`, and its page beside it.
+/// Writes the scenario to `path`, which should end in `.toml`, and the page with its `story` beside it.
 ///
 /// # Errors
 /// If the folder cannot be created, or a file cannot be written.
 pub fn write_shrunk(
     shrunk: &Shrunk,
+    story: Story,
     path: &Path,
     violations: Violations,
 ) -> Result<ShrunkFiles, RunError> {
-    let story = Story::of_shrunk(shrunk)?;
     let mut file = match violations {
         Violations::Expected => shrunk.file_expecting_violations(),
         Violations::Unexpected => shrunk.scenario.file().clone(),

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
 use isrlab_runner::{
-    Cell, CellResult, CheckId, Parts, PlanResults, RunError, RunRecord, Statistic,
+    Cell, CellResult, CheckId, Parts, PlanResults, RunError, RunRecord, RunTable, Statistic,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Event, Interest, Observer};
@@ -241,6 +241,51 @@ pub struct RunTables<'a> {
     events: Vec<EventTable<'a>>,
 }
 
+impl RunTable for RunTables<'_> {
+    fn add(&mut self, record: &RunRecord) -> Result<(), RunError> {
+        let identity = self.identity.fields(Some(record.cell), Some(record.seed));
+        if let Some(file) = &mut self.producers {
+            for producer in &record.producers {
+                file.push((&identity, ProducerRow::new(producer)))?;
+            }
+        }
+        if let Some(file) = &mut self.formulas {
+            for formula in &record.formulas {
+                file.push((&identity, FormulaRow::new(formula)))?;
+            }
+        }
+
+        // The runs of a cell are consecutive, so the previous cell is complete when another begins.
+        if record.cell != self.current_cell {
+            self.finish_cell()?;
+            self.current_cell = record.cell;
+        }
+        for (metric, value) in record.values() {
+            let values = self.current_metrics.entry(metric).or_default();
+            values.add(value, record.possible(metric));
+        }
+
+        self.add_to_summary(record)?;
+        for table in &mut self.events {
+            table.append(record)?;
+        }
+        Ok(())
+    }
+
+    fn commit(mut self) -> Result<(), RunError> {
+        self.finish_cell()?;
+        for table in self.events {
+            table.file.commit()?;
+        }
+        [self.summary]
+            .into_iter()
+            .chain(self.producers)
+            .chain(self.formulas)
+            .chain(self.cells)
+            .try_for_each(|file| file.into_file()?.commit())
+    }
+}
+
 impl<'a> RunTables<'a> {
     /// Lists the tables in the manifest, and writes their headers. Only a replay has `files`.
     ///
@@ -322,40 +367,6 @@ impl<'a> RunTables<'a> {
         })
     }
 
-    /// Adds the next run of the plan, and passes it on.
-    ///
-    /// # Errors
-    /// If its rows cannot be read or written.
-    pub fn add(&mut self, record: RunRecord) -> Result<RunRecord, RunError> {
-        let identity = self.identity.fields(Some(record.cell), Some(record.seed));
-        if let Some(file) = &mut self.producers {
-            for producer in &record.producers {
-                file.push((&identity, ProducerRow::new(producer)))?;
-            }
-        }
-        if let Some(file) = &mut self.formulas {
-            for formula in &record.formulas {
-                file.push((&identity, FormulaRow::new(formula)))?;
-            }
-        }
-
-        // The runs of a cell are consecutive, so the previous cell is complete when another begins.
-        if record.cell != self.current_cell {
-            self.finish_cell()?;
-            self.current_cell = record.cell;
-        }
-        for (metric, value) in record.values() {
-            let values = self.current_metrics.entry(metric).or_default();
-            values.add(value, record.possible(metric));
-        }
-
-        self.add_to_summary(&record)?;
-        for table in &mut self.events {
-            table.append(&record)?;
-        }
-        Ok(record)
-    }
-
     /// Writes the row of a run as soon as its outcome is known. As in the verdict, one seed with a fault is enough.
     fn add_to_summary(&mut self, record: &RunRecord) -> Result<(), RunError> {
         let lacking = record.lacking_checks().cloned().collect_vec();
@@ -414,23 +425,6 @@ impl<'a> RunTables<'a> {
             file.push((&identity, CellRow::new(metric, values)))?;
         }
         Ok(())
-    }
-
-    /// Writes the statistics of the last cell, and gives all files their names.
-    ///
-    /// # Errors
-    /// If a file cannot be written.
-    pub fn commit(mut self) -> Result<(), RunError> {
-        self.finish_cell()?;
-        for table in self.events {
-            table.file.commit()?;
-        }
-        [self.summary]
-            .into_iter()
-            .chain(self.producers)
-            .chain(self.formulas)
-            .chain(self.cells)
-            .try_for_each(|file| file.into_file()?.commit())
     }
 }
 
@@ -512,7 +506,7 @@ pub fn write_effects(folder: &mut Folder, results: &PlanResults) -> Result<(), R
 /// If the file cannot be written.
 pub fn write_map(folder: &mut Folder, results: &PlanResults) -> Result<(), RunError> {
     let grid = Grid::new(results);
-    if grid.keys.len() < 2 || results.ranking.is_some() {
+    if grid.keys.len() < 2 {
         return Ok(());
     }
 

@@ -1,6 +1,7 @@
 //! `thresholds.csv`, the table of `sweep --find`.
 
 use isrlab_runner::folder::Folder;
+use isrlab_runner::threshold::Threshold;
 use isrlab_runner::{PlanResults, RunError};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -33,16 +34,17 @@ pub(super) struct ThresholdRow<'a> {
     passing: Option<&'a str>,
 }
 
-/// Writes `thresholds.csv`, if the plan has a key to find.
+/// Writes `thresholds.csv`.
 ///
 /// # Errors
 /// If the file cannot be written.
-pub fn write_thresholds(folder: &mut Folder, results: &PlanResults) -> Result<(), RunError> {
+pub fn write_thresholds(
+    folder: &mut Folder,
+    results: &PlanResults,
+    found: &[Threshold],
+) -> Result<(), RunError> {
     const IN_MEMORY: &str = "a row fits its table, and writing to memory cannot fail";
-    let Some(thresholds) = Thresholds::of(results) else {
-        return Ok(());
-    };
-
+    let thresholds = Thresholds::new(results, found);
     let plan = &results.plan;
     let mut table = TableDefinition::of::<ThresholdRow<'_>>();
     let column = text_field(thresholds.axis().column());
@@ -57,7 +59,7 @@ pub fn write_thresholds(folder: &mut Folder, results: &PlanResults) -> Result<()
     let mut csv = writer(Vec::new());
     csv.serialize(table.header(&identity[1..]))
         .expect(IN_MEMORY);
-    for threshold in &results.thresholds {
+    for threshold in found {
         let fields = Identity::by_cell(plan).fields(Some(threshold.cell), None);
         let numbers = estimate(threshold).map(|values| values.map(field));
         let row = ThresholdRow {

@@ -1,7 +1,7 @@
 //! `worst.csv`, which has the runs of `isrlab worst`.
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{CheckKind, Outcome, RunError, RunRecord};
+use isrlab_runner::{CheckKind, Outcome, RunError, RunRecord, RunTable};
 use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -48,12 +48,10 @@ impl<'a> WorstTable<'a> {
             omitted,
         })
     }
+}
 
-    /// Adds the row of a run.
-    ///
-    /// # Errors
-    /// If the file cannot be written.
-    pub fn add(&mut self, record: &RunRecord) -> Result<(), RunError> {
+impl RunTable for WorstTable<'_> {
+    fn add(&mut self, record: &RunRecord) -> Result<(), RunError> {
         let case = self.identity.plan.case(record.cell);
         let checks = record.checks.iter();
         let causes = checks.clone().filter_map(|check| Some(check.cause?.name()));
@@ -72,11 +70,7 @@ impl<'a> WorstTable<'a> {
         self.file.push((&identity, row, summary))
     }
 
-    /// Gives the file its name.
-    ///
-    /// # Errors
-    /// If the file cannot be written.
-    pub fn commit(self) -> Result<(), RunError> {
+    fn commit(self) -> Result<(), RunError> {
         self.file.into_file()?.commit()
     }
 }

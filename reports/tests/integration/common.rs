@@ -14,8 +14,8 @@ use isrlab_reports::table::{
 };
 use isrlab_runner::folder::{CommandKind, Folder, Manifest, Replace};
 use isrlab_runner::{
-    Cell, CheckKind, CheckTotal, Control, ExitCode, FinishedRun, Parts, Plan, PlanResults,
-    Sampling, Seeds,
+    Cell, CheckKind, CheckTotal, Control, ExitCode, FinishedRun, Mode, Parts, Plan, PlanResults,
+    RunTable, Sampling, Seeds,
 };
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::engine::SimTime;
@@ -73,7 +73,7 @@ pub(crate) fn library(name: &str) -> Plan {
 
 pub(crate) fn varied(plan: Plan, vary: &[&str]) -> Plan {
     Plan {
-        kind: CommandKind::Sweep,
+        mode: Mode::Sweep,
         axes: vary.iter().map(|axis| axis.parse().unwrap()).collect(),
         ..plan
     }
@@ -121,7 +121,7 @@ impl WrittenReport {
 }
 
 pub(crate) fn run(plan: &Plan) -> WrittenReport {
-    let sampling = match plan.kind {
+    let sampling = match plan.kind() {
         CommandKind::Replay => Sampling::Always,
         _ => Sampling::ForChecks,
     };
@@ -153,12 +153,12 @@ fn run_by(
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let mut folder = Folder::claim(
         lab.path(),
-        Manifest::of(plan, plan.replay_command()),
+        Manifest::of(plan, plan.command_line()),
         Replace::SameResults,
     )
     .unwrap();
     let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
-    let is_replay = plan.kind == CommandKind::Replay;
+    let is_replay = plan.kind() == CommandKind::Replay;
     let identity = if is_replay {
         Identity::by_profile(plan)
     } else {
@@ -186,11 +186,13 @@ fn run_by(
     });
     ran.unwrap();
     let mut tables = RunTables::create(&mut folder, identity, events.as_ref()).unwrap();
-    let records = parts.records().map(|record| tables.add(record?));
+    let records = parts
+        .records()
+        .map(|record| record.and_then(|record| tables.add(&record).map(|()| record)));
     let results = if is_replay {
         PlanResults::of(plan, records).unwrap()
     } else {
-        let mut results = PlanResults::of_sweep(plan, records).unwrap();
+        let mut results = PlanResults::of(plan, records).unwrap();
         write_differences(&mut folder, &parts, &mut results).unwrap();
         results.rank_keys(&parts).unwrap();
         results

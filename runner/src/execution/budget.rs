@@ -6,12 +6,11 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use isrlab_sim::WORK_PER_CHECK;
+use isrlab_sim::event::NoObserver;
 
 use crate::execution::panic::catch_panic;
 use crate::execution::run::event_cost;
-use crate::{
-    Cell, Control, PlanProgress, Repeating, RunError, RunRecord, parallel, run_unobserved,
-};
+use crate::{Control, PlanProgress, Repeat, Repeating, RunError, RunRecord, parallel};
 
 /// The most runs that the experiments of one command repeat.
 pub(crate) const REPETITIONS_MAX: usize = 200;
@@ -56,12 +55,12 @@ impl<'a> Budget<'a> {
             .min((self.cost_left / reserve) as usize)
     }
 
-    /// Runs each cell with its seed, and returns the results in the same order. `cost` is the estimate for one run.
+    /// Does the runs, and returns the results in the same order. `cost` is the estimate for one run.
     ///
     /// A result is `Ok(None)` if the simulation returned an error or panicked.
     pub(crate) fn run(
         &mut self,
-        runs: &[(Cell, u64)],
+        runs: &[Repeat],
         cost: u64,
     ) -> Vec<Result<Option<RunRecord>, LeftOut>> {
         let mut results = Vec::new();
@@ -79,9 +78,8 @@ impl<'a> Budget<'a> {
                 ..PlanProgress::default()
             };
             let round = parallel(self.threads, count, |position| {
-                let (cell, seed) = &waiting[position];
                 let meter = Meter::new(cost_max, self.control, progress);
-                let result = match catch_panic(|| meter.run(cell, *seed)) {
+                let result = match catch_panic(|| meter.run(&waiting[position])) {
                     Ok(Ok(record)) => record.map(Some).ok_or(LeftOut),
                     Ok(Err(_)) | Err(_) => Ok(None),
                 };
@@ -122,15 +120,16 @@ impl<'a> Meter<'a> {
         self.cost.load(Ordering::Relaxed)
     }
 
-    /// Like [`run_unobserved`]. Returns `None` after an interrupt, or at the limit.
-    fn run(&self, cell: &Cell, seed: u64) -> Result<Option<RunRecord>, RunError> {
+    /// Does a run. Returns `None` after an interrupt, or at the limit.
+    fn run(&self, repeat: &Repeat) -> Result<Option<RunRecord>, RunError> {
         (self.control.progress)(&self.progress);
-        let step = WORK_PER_CHECK * event_cost(&cell.spec);
-        let record = run_unobserved(cell, seed, &mut |_| {
+        let step = WORK_PER_CHECK * event_cost(&repeat.cell.spec);
+        let run = repeat.run(&mut NoObserver, &mut |_| {
             self.cost.fetch_add(step, Ordering::Relaxed);
             (self.control.progress)(&self.progress);
             self.cost() <= self.cost_max && !self.control.is_stopped()
         })?;
+        let record = run.map(|run| run.record);
 
         // The events after the last call are not counted yet.
         let rest = record.as_ref().map_or(0, |record| record.cost % step);

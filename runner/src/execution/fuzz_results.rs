@@ -1,4 +1,4 @@
-//! The part of [`PlanResults`](crate::PlanResults) that only `isrlab fuzz` has. [`crate::fuzz`] fills it in.
+//! The findings of `isrlab fuzz`.
 //!
 //! A *classic fault sequence* is a fixed list of faults, which a search tries before the random ones.
 

@@ -149,7 +149,7 @@ impl<'a, F: Finished> Parts<'a, F> {
     }
 
     /// Creates the parts without reading the folder.
-    pub(crate) fn new(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Self {
+    pub fn new(plan: &'a Plan, folder: &'a Path, control: Control<'a>) -> Self {
         Parts {
             plan,
             control,

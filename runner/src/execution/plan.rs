@@ -9,7 +9,9 @@
 mod command;
 mod file;
 mod find;
+mod mode;
 mod size;
+mod sweep;
 mod worst;
 
 use std::collections::BTreeSet;
@@ -22,7 +24,6 @@ use isrlab_scenarios::{
     Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Provenance,
     RunCondition, Scenario,
 };
-use isrlab_sim::engine::SimDuration;
 use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
@@ -30,13 +31,17 @@ use serde::{Deserialize, Serialize};
 pub use self::command::{options, quoted};
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
+pub use self::mode::{Mode, Shrinking};
 pub(crate) use self::size::RUNS_MAX;
 pub use self::worst::FaultDimension;
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
 use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERSION, parallel};
 
-/// The runs of a command. It has no option that only a search or real brokers need.
+/// The default number of seeds of a test.
+const TEST_SEEDS: u64 = 20;
+
+/// The runs of a command, with all its options.
 ///
 /// A *point* is one value for each varied key. A *cell* is a point under one profile. A *run* is a cell
 /// with one seed. All three are numbered from 0.
@@ -45,8 +50,8 @@ use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERS
 /// Only the first of them has runs.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Names the command in files and documents.
-    pub kind: CommandKind,
+    /// What the runs are for.
+    pub mode: Mode,
     /// The scenario, with its overrides already applied.
     pub scenario: Scenario,
     /// The library name or path of the scenario, for commands that repeat a run; empty for random clusters.
@@ -55,17 +60,10 @@ pub struct Plan {
     pub profiles: Vec<Profile>,
     /// The varied keys; the last varies fastest.
     pub axes: Vec<Axis>,
-    /// The faults that replace those of the scenario; `None` unless the command is `isrlab worst`.
-    pub faults: Option<FaultDimension>,
-    /// The threshold to find. The search then chooses the values of the last axis, and the number of seeds.
-    pub find: Option<Arc<Find>>,
     /// The seeds of each cell.
     pub seeds: Seeds,
     /// The cell and the seed of each run, in order, if the plan has [only some runs](Self::with_runs).
     pub listed: Option<Arc<[(usize, u64)]>>,
-    /// The seeds that are judged if a replay [tries further ones](Self::with_further_seeds). `seeds` then has only the
-    /// seed that is shown.
-    pub trial: Option<Seeds>,
     /// The most runs at the same time. Results do not depend on it.
     pub threads: usize,
     /// The metrics and the shares of runs to plot.
@@ -197,37 +195,41 @@ impl Cell {
         cell.spec.duration = self.spec.duration;
         Some(cell)
     }
-
-    /// Fixes the length of the load. A search ends it early, and a repetition must not end it at another time.
-    pub fn end_load_at(&mut self, duration_ns: u64) {
-        self.spec.duration = SimDuration::from_nanos(duration_ns);
-        self.spec.ends_after_recovery = false;
-        self.lasts_until_recovery = false;
-    }
 }
 
 impl Plan {
     /// A replay of the scenario as it is written, on one thread.
     pub fn replay(scenario: Scenario, reference: &str) -> Self {
         Plan {
-            kind: CommandKind::Replay,
+            mode: Mode::Replay,
             reference: reference.to_owned(),
             profiles: scenario.selected().to_vec(),
             axes: Vec::new(),
-            faults: None,
-            find: None,
             seeds: Seeds {
                 first: scenario.seed(),
                 count: 1,
             },
             listed: None,
-            trial: None,
             threads: 1,
             plots: Vec::new(),
             strict: false,
             gate: Gate::default(),
             scenario,
         }
+    }
+
+    /// Makes the replay of a user's test try 20 seeds, unless the scenario states its seed.
+    #[must_use]
+    pub fn with_further_seeds(mut self) -> Self {
+        let scenario = &self.scenario;
+        let is_users = !scenario.is_built_in() || scenario.has_users_checks();
+        if is_users && self.strictness().is_test() && scenario.file().seed.is_none() {
+            self.mode = Mode::FurtherSeeds(Seeds {
+                count: TEST_SEEDS,
+                ..self.seeds
+            });
+        }
+        self
     }
 
     /// Returns the plan with only these runs, each a cell and a seed. So its cells can have different seeds, or none.
@@ -460,12 +462,12 @@ impl Plan {
     pub fn strictness(&self) -> Strictness {
         let scenario = &self.scenario;
         let expects_something = scenario.has_users_checks()
-            || match self.kind {
-                CommandKind::Fuzz => !scenario.is_built_in() && !self.reference.is_empty(),
+            || match self.mode {
+                Mode::Fuzz(_) => !scenario.is_built_in() && !self.reference.is_empty(),
                 // The expectations of a built-in scenario describe the simulation. Real brokers show only some.
-                CommandKind::Reproduce => false,
+                Mode::Reproduce => false,
                 // Other faults change a built-in scenario.
-                CommandKind::Worst => false,
+                Mode::Worst(_) => false,
                 _ => self.has_applying_expectation(),
             };
         Strictness::of(self.strict, &self.gate, expects_something)
@@ -487,10 +489,10 @@ impl Plan {
         Policy {
             gate: self.gate.with_scenario(&self.scenario),
             strictness: self.strictness(),
-            source: match self.kind {
-                CommandKind::Fuzz => Source::Fuzzer,
-                CommandKind::Reproduce => Source::RealBrokers,
-                _ if self.find.is_some() => Source::ThresholdSearch {
+            source: match self.mode {
+                Mode::Fuzz(_) => Source::Fuzzer,
+                Mode::Reproduce => Source::RealBrokers,
+                Mode::Find(_) => Source::ThresholdSearch {
                     seeks_failure: self.condition().is_none(),
                 },
                 _ => Source::Simulation,
@@ -596,7 +598,7 @@ impl Plan {
             }
             check_cell(cell).map(Some)
         };
-        let cells = match &self.find {
+        let cells = match self.find() {
             Some(find) => self.ends_of_range(find),
             None => self.cells_to_check(),
         };
@@ -666,7 +668,7 @@ impl Plan {
         let scenario = &self.scenario;
         StoredPlan {
             version: VERSION.to_owned(),
-            kind: self.kind,
+            kind: self.kind(),
             layers: scenario.layers().to_vec(),
             inputs: scenario
                 .inputs()
@@ -683,14 +685,14 @@ impl Plan {
                 .iter()
                 .map(|axis| axis.source_text().to_owned())
                 .collect(),
-            faults: self.faults.as_ref().map(|faults| faults.faults_max),
+            faults: self.faults_max(),
             find: self.searched_range().map(str::to_owned),
             condition: self
                 .condition()
                 .map(|condition| condition.text().to_owned()),
-            seeds: self.trial.unwrap_or(self.seeds),
+            seeds: self.further_seeds().unwrap_or(self.seeds),
             listed,
-            is_trial: self.trial.is_some(),
+            is_trial: self.further_seeds().is_some(),
             strict: self.strict,
             gate: self.gate.clone(),
             presentation: None,
@@ -717,15 +719,30 @@ impl Plan {
             .map_err(invalid)?;
 
         let reference = scenario.layers()[0].origin().to_owned();
+        let mode = match (stored.kind, stored.faults) {
+            (CommandKind::Replay, _) if stored.is_trial => Mode::FurtherSeeds(stored.seeds),
+            (CommandKind::Replay, _) => Mode::Replay,
+            (CommandKind::Sweep, _) => Mode::Sweep,
+            (CommandKind::Worst, Some(faults_max)) => Mode::Worst(FaultDimension::new(faults_max)),
+            (CommandKind::Fuzz, _) => Mode::Fuzz(Shrinking::On),
+            _ => return Err(invalid("it is not a plan of simulated runs")),
+        };
+        let count = if stored.is_trial {
+            1
+        } else {
+            stored.seeds.count
+        };
         let plan = Plan {
-            kind: stored.kind,
+            mode,
             axes: stored
                 .vary
                 .iter()
                 .map(|text| text.parse().map_err(invalid))
                 .try_collect()?,
-            faults: stored.faults.map(FaultDimension::new),
-            seeds: stored.seeds,
+            seeds: Seeds {
+                count,
+                ..stored.seeds
+            },
             listed: stored.listed.map(Arc::from),
             strict: stored.strict,
             gate: stored.gate,

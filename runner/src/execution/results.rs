@@ -1,7 +1,7 @@
 //! The one result of all commands that do runs, and the steps from which each builds it.
 //!
 //! A *cell* is the runs that differ only in their seed. [`PlanResults`] is built in three steps: the runs of each cell
-//! are added up in a [`CellResult`] and a [`CheckTotal`] for each check, `add_cell` stores these, and `finish` adds the
+//! are added up in their `CellTotals`, `add_cell` stores these, and `finish` adds the
 //! checks of the whole command.
 
 mod formulas;
@@ -17,19 +17,14 @@ use serde::{Serialize, Serializer};
 use serde_json::json;
 
 pub use self::formulas::FormulaResult;
-use crate::execution::command_kind::CommandKind;
 use crate::execution::digest::{FailedRuns, RunDigest};
 use crate::execution::effects::{self, Effect, RANKED_KEYS_MIN};
 use crate::execution::estimates::{Moments, Quantiles};
 use crate::execution::evaluate::of_expectation;
-use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::PartReader;
-use crate::execution::ranking::Ranking;
-use crate::execution::thresholds::Threshold;
 use crate::{
-    Check, CheckId, CheckKind, CheckTotal, Fact, Gap, MAIN_METRICS, Observation, Observed, Outcome,
-    Parts, Plan, ProfileComparison, RunError, RunRecord, SeedTrial, Seeds, Statistic, Status,
-    TrialEnd,
+    Check, CheckId, CheckKind, CheckTotal, Fact, Gap, MAIN_METRICS, Mode, Observation, Observed,
+    Outcome, Parts, Plan, ProfileComparison, RunError, RunRecord, Seeds, Statistic, Status,
 };
 
 /// The most cells for which all results stay in memory. A larger sweep keeps only the metrics that summaries show,
@@ -64,18 +59,12 @@ pub struct PlanResults {
     /// The behaviour of Kafka that a run lacks, and that would have changed its results. A search lists none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_simulated: BTreeSet<String>,
-    /// `None` unless the scenarios were random.
-    pub search: Option<FuzzFindings>,
-    /// `None` unless the command is `isrlab worst`.
+    /// The run of each cell with each seed, if `checks` add up more seeds than `cells` show. Otherwise it is empty.
     #[serde(skip)]
-    pub ranking: Option<Ranking>,
-    /// With `--find`: the result of each search, in the order of their cells.
+    judged: Vec<Vec<RunRecord>>,
+    /// The number of seeds that an interrupt has kept out of `judged`.
     #[serde(skip)]
-    pub thresholds: Vec<Threshold>,
-    /// The seeds that a replay has tried, if its plan has [further ones](Plan::with_further_seeds). `checks` then add up
-    /// all of them, but `cells` have only the shown one.
-    #[serde(skip)]
-    pub trial: Option<SeedTrial>,
+    seeds_missing: u64,
     /// Why runs are missing, if any are.
     #[serde(skip)]
     stop: Stop,
@@ -135,6 +124,13 @@ pub struct CellResult {
     /// The first runs that were cut short.
     #[serde(skip)]
     pub(crate) cut_short_runs: Vec<RunDigest>,
+}
+
+/// The sums of one cell so far.
+#[derive(Clone, Default)]
+pub(crate) struct CellTotals {
+    pub result: CellResult,
+    pub checks: Vec<CheckTotal>,
 }
 
 /// Orders runs by how bad they are. The fields are compared from first to last.
@@ -278,34 +274,36 @@ impl PlanResults {
         })
     }
 
-    /// Adds up the runs of a replay. They must be in the order of the plan; missing ones make it incomplete.
+    /// Adds up the runs of a replay or a sweep. They must be in the order of the plan; missing ones make it incomplete.
     ///
     /// # Errors
     /// The first error among `records`.
-    pub fn of<E>(
+    pub fn of(
         plan: &Plan,
-        records: impl IntoIterator<Item = Result<RunRecord, E>>,
-    ) -> Result<Self, E> {
-        PlanResults::of_trial(plan, None, records)
+        records: impl IntoIterator<Item = Result<RunRecord, RunError>>,
+    ) -> Result<Self, RunError> {
+        PlanResults::of_seeds(plan, Vec::new(), 0, &mut records.into_iter())
     }
 
-    /// Like [`Self::of`]. With a `trial`, `records` are its shown runs, and its other seeds are judged too.
-    ///
-    /// # Errors
-    /// The first error among `records`.
-    pub fn of_trial<E>(
+    /// Like [`Self::of`], with the fields `judged` and `seeds_missing`. `records` are the runs to show.
+    pub(crate) fn of_seeds(
         plan: &Plan,
-        trial: Option<SeedTrial>,
-        records: impl IntoIterator<Item = Result<RunRecord, E>>,
-    ) -> Result<Self, E> {
+        judged: Vec<Vec<RunRecord>>,
+        seeds_missing: u64,
+        records: &mut dyn Iterator<Item = Result<RunRecord, RunError>>,
+    ) -> Result<Self, RunError> {
         let empty = PlanResults {
-            trial,
-            ..PlanResults::new(plan, plan.replay_command(), Stop::Interrupt)
+            judged,
+            seeds_missing,
+            ..PlanResults::new(plan, plan.command_line(), Stop::Interrupt)
         };
         let mut results = empty.add_up(records)?;
         plan.set_violation_commands(&mut results.checks);
 
         results.use_seeds_of_failures();
+        if matches!(plan.mode, Mode::Sweep | Mode::Find(_)) {
+            results.skip_cells_without_expectation();
+        }
 
         let mut checks = results.untested(results.unchecked(), no_run_uses);
         checks.extend(untested_profiles(plan));
@@ -318,6 +316,17 @@ impl PlanResults {
             });
         }
         Ok(results.finish(Some(plan.runs()), checks))
+    }
+
+    /// Lets a cell pass only if one of the scenario's expectations applies to it, if there are any.
+    fn skip_cells_without_expectation(&mut self) {
+        let expectations = self.of_kind(CheckKind::Expectation);
+        let judged: BTreeSet<_> = expectations.filter_map(|total| total.cell).collect();
+        for cell in &mut self.cells {
+            if !self.plan.scenario.expectations().is_empty() && !judged.contains(&cell.cell) {
+                cell.outcome = cell.outcome.max(Outcome::Skipped);
+            }
+        }
     }
 
     /// Sets the worst seed of each failed cell to the seed that its most serious failure quotes.
@@ -339,31 +348,28 @@ impl PlanResults {
         mut self,
         records: impl IntoIterator<Item = Result<RunRecord, E>>,
     ) -> Result<Self, E> {
-        let mut cell = CellResult::default();
-        let mut totals = Vec::new();
-
+        let mut sums = CellTotals::default();
         for record in records {
             let mut record = record?;
-            if record.cell != cell.cell {
-                self.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
+            if record.cell != sums.result.cell {
+                self.add_cell(std::mem::take(&mut sums));
             }
-            cell.add(&record, &self.plan);
+            sums.result.add(&record, &self.plan);
             self.not_validated.append(&mut record.not_validated);
 
-            let Some(trial) = &self.trial else {
-                cell.add_checks(record, &mut totals);
-                continue;
-            };
-            for run in trial.runs_of(record.cell) {
-                let mut run = run.clone();
+            for runs in &self.judged {
+                let mut run = runs[record.cell].clone();
                 // A harm describes the table, which has only the shown run.
                 run.checks
                     .retain(|check| !check.kind.is_harm() || run.seed == record.seed);
-                cell.add_checks(run, &mut totals);
+                sums.result.add_checks(run, &mut sums.checks);
+            }
+            if self.judged.is_empty() {
+                sums.result.add_checks(record, &mut sums.checks);
             }
         }
 
-        self.add_cell(cell, totals);
+        self.add_cell(sums);
         Ok(self)
     }
 
@@ -378,17 +384,16 @@ impl PlanResults {
             checks: Vec::new(),
             not_validated: BTreeSet::new(),
             not_simulated: BTreeSet::new(),
-            search: None,
-            ranking: None,
-            thresholds: Vec::new(),
-            trial: None,
+            judged: Vec::new(),
+            seeds_missing: 0,
             stop,
         }
     }
 
     /// Stores a cell and the totals of its checks, unless it is empty.
     /// Each violation gets the command that repeats all runs.
-    pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
+    pub(crate) fn add_cell(&mut self, sums: CellTotals) {
+        let (mut cell, mut totals) = (sums.result, sums.checks);
         if cell.runs == 0 && totals.is_empty() {
             return;
         }
@@ -507,11 +512,10 @@ impl PlanResults {
     pub(crate) fn finish(mut self, planned: Option<usize>, untested: Vec<Observation>) -> Self {
         let plan = &self.plan;
         let planned = planned.map_or(String::new(), |runs| format!(" of {runs}"));
-        let evidence = match self.trial.as_ref().zip(plan.trial) {
-            Some((trial, planned)) if trial.end == TrialEnd::Interrupted => {
-                format!("{} of {} seeds finished", trial.seeds.count, planned.count)
-            }
-            _ => format!("{}{planned} runs finished", self.runs_finished),
+        let seeds = self.judged.len() as u64;
+        let evidence = match self.seeds_missing {
+            0 => format!("{}{planned} runs finished", self.runs_finished),
+            missing => format!("{seeds} of {} seeds finished", seeds + missing),
         };
         let mut seen = vec![if self.is_complete() {
             Observation::new(Fact::AllRunsFinished, Observed::Held, evidence)
@@ -559,8 +563,11 @@ impl PlanResults {
     /// Says how to get the missing runs; empty if the command would start again.
     fn advice_to_resume(&self) -> &'static str {
         // Real runs are not saved, and neither are the unfinished classic sequences of a search.
-        let has_nothing_saved = self.plan.kind == CommandKind::Reproduce
-            || (self.search.is_some() && self.runs_finished == 0);
+        let has_nothing_saved = match self.plan.mode {
+            Mode::Reproduce => true,
+            Mode::Fuzz(_) => self.runs_finished == 0,
+            _ => false,
+        };
         if has_nothing_saved {
             ""
         } else {
@@ -590,11 +597,7 @@ impl PlanResults {
 
     /// Whether every run of the plan has finished.
     pub fn is_complete(&self) -> bool {
-        let is_interrupted = self
-            .trial
-            .as_ref()
-            .is_some_and(|trial| trial.end == TrialEnd::Interrupted);
-        self.runs_finished == self.plan.runs() as u64 && !is_interrupted
+        self.runs_finished == self.plan.runs() as u64 && self.seeds_missing == 0
     }
 
     /// Returns the seeds that the checks add up.
@@ -604,9 +607,16 @@ impl PlanResults {
             let count = last - first + 1;
             return Seeds { first, count };
         }
-        self.trial
-            .as_ref()
-            .map_or(self.plan.seeds, |trial| trial.seeds)
+        self.judged.first().map_or(self.plan.seeds, |runs| Seeds {
+            first: runs[0].seed,
+            count: self.judged.len() as u64,
+        })
+    }
+
+    /// Returns the run that each cell shows, if the checks also add up further seeds.
+    pub fn shown_runs(&self) -> Option<&[RunRecord]> {
+        let mut seeds = self.judged.iter().map(Vec::as_slice);
+        seeds.find(|runs| runs[0].seed == self.plan.seeds.first)
     }
 
     /// Returns the worst outcome of all checks, which decides the exit code.

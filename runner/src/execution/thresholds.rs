@@ -1,4 +1,4 @@
-//! The results of `sweep --find`, which [`search`](crate::threshold::search) computes.
+//! The results of `sweep --find`, which [`FindThresholds`](crate::threshold::FindThresholds) computes.
 
 use std::collections::BTreeMap;
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use isrlab_runner::fuzz::{Campaign, Fuzzer, Shrinking};
 use isrlab_runner::{
-    Control, ExitCode, Parts, Plan, PlanProgress, PlanResults, Rounds, RunError, Seeds, parallel,
-    run_unobserved,
+    Control, Driver, ExitCode, Parts, Plan, PlanProgress, PlanResults, Records, Rounds, RunError,
+    Seeds, Strategy, no_table, parallel, run_unobserved,
 };
 use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
@@ -40,36 +40,65 @@ pub(crate) fn control(stop: &AtomicBool) -> Control<'_> {
     }
 }
 
+/// Has two rounds, and finds the runs that it has read. It can interrupt the command between them.
+struct TwoRounds<'a> {
+    stop: Option<&'a AtomicBool>,
+    seen: Vec<(usize, u64)>,
+}
+
+impl Strategy for TwoRounds<'_> {
+    type Findings = Vec<(usize, u64)>;
+
+    fn run(&mut self, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+        for runs in [[(3, 1), (0, 1), (1, 1)], [(1, 3), (1, 2), (3, 2)]] {
+            rounds.run(runs, 0, |record| self.seen.push((record.cell, record.seed)))?;
+            self.stop.inspect(|stop| stop.store(true, Relaxed));
+        }
+        Ok(())
+    }
+
+    fn add_up(
+        self,
+        plan: &Plan,
+        records: Records<'_>,
+    ) -> Result<(PlanResults, Self::Findings), RunError> {
+        Ok((PlanResults::of(plan, records)?, self.seen))
+    }
+}
+
 #[test]
 fn rounds_add_up_to_one_plan_and_resume() {
     let plan = plan(&["producer.p.rate=50/s,100/s"], 1);
     let lab = tempfile::tempdir().unwrap();
-    let (first, second) = ([(3, 1), (0, 1), (1, 1)], [(1, 3), (1, 2), (3, 2)]);
+    let resumed = AtomicUsize::new(0);
+    let run = |parts, stop: Option<&AtomicBool>| {
+        let driver = Driver {
+            control: stop.map_or(Control::default(), control),
+            parts,
+            on_resume: Some(&|runs| resumed.store(runs, Relaxed)),
+            ..Driver::default()
+        };
+        let strategy = TwoRounds {
+            stop,
+            seen: Vec::new(),
+        };
+        driver.run(&plan, strategy, no_table).unwrap()
+    };
 
     // An interrupt between two rounds leaves the second one missing.
-    let stop = AtomicBool::new(false);
-    let mut rounds = Rounds::new(&plan, lab.path(), control(&stop), None, |_| panic!());
-    assert!(rounds.run(first, 3, drop).unwrap());
-    stop.store(true, Relaxed);
-    assert!(!rounds.run(second, 0, |_| panic!()).unwrap());
-    let results = PlanResults::of(&rounds.plan(), rounds.records()).unwrap();
+    let (results, seen) = run(Some(lab.path()), Some(&AtomicBool::new(false)));
     assert_eq!(results.outcome().exit_code(), ExitCode::Inconclusive);
+    assert_eq!((seen.len(), resumed.load(Relaxed)), (3, 0));
 
-    let resumed = AtomicUsize::new(0);
-    let on_resume = |runs| resumed.store(runs, Relaxed);
-    let mut rounds = Rounds::new(&plan, lab.path(), Control::default(), None, on_resume);
-    let mut seen = Vec::new();
-    for runs in [first, second] {
-        let read = |record: isrlab_runner::RunRecord| seen.push((record.cell, record.seed));
-        assert!(rounds.run(runs, 0, read).unwrap());
+    for parts in [Some(lab.path()), None] {
+        let (results, seen) = run(parts, None);
+        assert_eq!(resumed.load(Relaxed), 3);
+        assert_eq!(seen, [(0, 1), (1, 1), (3, 1), (1, 2), (1, 3), (3, 2)]);
+
+        let cells = results.cells.iter().map(|cell| (cell.cell, cell.runs));
+        assert_eq!(cells.collect::<Vec<_>>(), [(0, 1), (1, 3), (3, 2)]);
+        assert_eq!(results.outcome().exit_code(), ExitCode::Held);
     }
-    assert_eq!(resumed.load(Relaxed), 3);
-    assert_eq!(seen, [(0, 1), (1, 1), (3, 1), (1, 2), (1, 3), (3, 2)]);
-
-    let results = PlanResults::of(&rounds.plan(), rounds.records()).unwrap();
-    let cells = results.cells.iter().map(|cell| (cell.cell, cell.runs));
-    assert_eq!(cells.collect::<Vec<_>>(), [(0, 1), (1, 3), (3, 2)]);
-    assert_eq!(results.outcome().exit_code(), ExitCode::Held);
 }
 
 #[test]

@@ -4,7 +4,6 @@
 //! `PROPTEST_CASES=5000 PROPTEST_RNG_SEED=1` runs more and other cases.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::Path;
 
 use isrlab_protocol::Profile;
@@ -181,7 +180,7 @@ fn replay(scenario: &Scenario) -> (FinishedRun, PlanResults) {
         &mut |_| true,
     );
     let run = run.unwrap().unwrap();
-    let Ok(results) = PlanResults::of::<Infallible>(&plan, [Ok(run.record.clone())]);
+    let results = PlanResults::of(&plan, [Ok(run.record.clone())]).unwrap();
     (run, results)
 }
 
@@ -282,7 +281,7 @@ fn fuzz(scenario: &Scenario) -> PlanResults {
     let fuzzer = Fuzzer::new(plan, None, Shrinking::Off);
     let folder = tempfile::tempdir().unwrap();
     let parts = Parts::open(&fuzzer.plan, folder.path(), Control::default()).unwrap();
-    fuzzer.run(&parts).unwrap()
+    fuzzer.run(&parts).unwrap().0
 }
 
 #[test]

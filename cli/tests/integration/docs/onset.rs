@@ -1,8 +1,7 @@
 //! The measured and the predicted rate at which the rule before KAFKA-4485 begins to remove healthy followers.
 
 use isrlab_reports::figure::{self, Data, Series};
-use isrlab_reports::run_log::Details;
-use isrlab_runner::{Control, Plan, PlanResults, Rounds, cores, threshold};
+use isrlab_runner::{Driver, Plan, cores, no_table, threshold};
 use isrlab_scenarios::Scenario;
 use snapbox::{assert_data_eq, file};
 
@@ -40,15 +39,12 @@ fn the_measured_curve_follows_the_prediction_and_is_in_the_documentation() {
     let range = "producer.p.arrivals.rate=50/s..3000/s";
     let plan = plan.with_find(range, Some(condition)).unwrap();
 
-    let parts = tempfile::tempdir().unwrap();
-    let mut rounds = Rounds::new(&plan, parts.path(), Control::default(), None, drop);
-    let thresholds = threshold::search(&plan, &mut rounds).unwrap();
-    let mut results = PlanResults::of_sweep(&rounds.plan(), rounds.records()).unwrap();
-    results.add_thresholds(thresholds);
+    let strategy = threshold::FindThresholds::default();
+    let (results, thresholds) = Driver::default().run(&plan, strategy, no_table).unwrap();
 
     let number = |axis: usize, value: usize| plan.axes[axis].values()[value].number().unwrap();
     let mut rates = Vec::new();
-    for (latency, threshold) in results.thresholds.iter().enumerate() {
+    for (latency, threshold) in thresholds.iter().enumerate() {
         let Some(threshold::Answer::Found { value, .. }) = threshold.answer else {
             panic!("{threshold:?}");
         };
@@ -63,7 +59,7 @@ fn the_measured_curve_follows_the_prediction_and_is_in_the_documentation() {
     }
 
     // The figure has logarithms, scaled to its own range. Its first and last point give that scale.
-    let mut curve = figure::figures(&results, &Details::default()).remove(0);
+    let mut curve = figure::of_thresholds(&results, &thresholds).remove(0);
     let series = &mut curve.panels[0].rows[0].series;
     let points = series.iter().find_map(|series| match &series.data {
         Data::Line { parts, .. } => Some(parts[0].clone()),

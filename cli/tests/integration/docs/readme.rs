@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
-use isrlab_runner::{Plan, PlanResults, cores, parallel, run_unobserved};
+use isrlab_runner::{AllRuns, Driver, Plan, PlanResults, cores, no_table};
 use snapbox::{assert_data_eq, file};
 
 use super::links::pages;
@@ -411,11 +411,11 @@ fn sweep_of(text: &str, name: &str) -> (Plan, PlanResults) {
     let scenario = isrlab_scenarios::Scenario::parse(text, name).unwrap();
     let plan = Plan::replay(scenario, name);
     let plan = plan.into_sweep(&[""; 0], None).unwrap();
-    let records = parallel(cores(), plan.runs(), |run| {
-        let (cell, seed) = plan.run(run);
-        run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
-    });
-    let results = PlanResults::of_sweep::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
+    let plan = Plan {
+        threads: cores(),
+        ..plan
+    };
+    let (results, ()) = Driver::default().run(&plan, AllRuns, no_table).unwrap();
     assert_eq!(results.outcome().exit_code() as u8, 0);
     (plan, results)
 }

@@ -1,6 +1,5 @@
 //! `isrlab reproduce` without Java.
 
-use isrlab_runner::folder::CommandKind;
 use isrlab_runner::{CheckKind, Outcome, Plan, PlanResults, Sampling, Statistic, Stop, run};
 use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_validation::compare::PredictionRow;
@@ -69,7 +68,7 @@ fn a_fault_may_end_one_second_late() {
 fn the_report_counts_the_runs_and_shows_only_observed_facts() {
     let scenario = isrlab_scenarios::Scenario::from_library("forgotten-proposal");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
-    plan.kind = CommandKind::Reproduce;
+    plan.mode = isrlab_runner::Mode::Reproduce;
     plan.seeds.count = 3;
     let cell = plan.prepare(0).unwrap();
     let run = run(&cell, 1, Sampling::ForChecks, &mut NoObserver, &mut |_| {
@@ -136,7 +135,7 @@ fn the_report_counts_the_runs_and_shows_only_observed_facts() {
 fn expectations_for_other_profiles_give_one_note() {
     let scenario = isrlab_scenarios::Scenario::from_library("kafka-4485");
     let mut plan = Plan::replay(scenario.unwrap(), "t");
-    plan.kind = CommandKind::Reproduce;
+    plan.mode = isrlab_runner::Mode::Reproduce;
     plan.strict = true;
     plan.profiles = vec!["kafka-0.10.1".parse().unwrap()];
     let record = evaluate(

@@ -2,13 +2,22 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use isrlab_reports::run_log::RunLog;
 use isrlab_reports::story::Story;
 use isrlab_runner::shrink::{Shrunk, checks, shrink};
-use isrlab_runner::{Control, Finding};
+use isrlab_runner::{Control, Finding, Repeat};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{BrokerRef, FaultKind, Node};
 
 use crate::common::{Lab, SMALL, unwrapped};
+
+fn story_of(scenario: &Scenario, finding: &Finding) -> Story {
+    let repeat = Repeat::of_scenario(scenario, &scenario.profiles()[0]).unwrap();
+    let mut log = RunLog::new(repeat.cell.layout.clone()).with_writes();
+    let run = repeat.run_guarded(&mut log, Control::default()).unwrap();
+    let fails_without_faults = false;
+    Story::of(&repeat.cell, &run, &log, finding, fails_without_faults).unwrap()
+}
 
 const TEN_FAULTS: &str =
     include_str!("../../../../scenarios/tests/cases/verdicts/removed-replica-called-unclean.toml");
@@ -233,8 +242,8 @@ fn a_failed_expectation_keeps_its_question_and_only_the_failed_clause() {
         let length_ms = (fault.end().unwrap() - fault.at.0).as_millis();
         assert!(length_ms <= 10_000 && length_ms % 1_000 == 0, "{text}");
     }
-    let story = Story::of_shrunk(&result);
-    let story = story.unwrap().paragraphs.concat();
+    let story = story_of(&result.scenario, &result.finding);
+    let story = story.paragraphs.concat();
     for part in [
         "expected produce_wait_ms_max <= 15s",
         "(leader stopped, ISR below min.insync.replicas)",
@@ -248,10 +257,7 @@ fn a_failed_expectation_keeps_its_question_and_only_the_failed_clause() {
 fn a_story_says_that_it_leaves_out_other_partitions() {
     let ending = |text: &str| {
         let (scenario, finding) = first_finding(text);
-        let profile = &scenario.profiles()[0];
-        let fails_without_faults = false;
-        let story = Story::of(&scenario, profile, &finding, fails_without_faults);
-        story.unwrap().unwrap().paragraphs.pop().unwrap()
+        story_of(&scenario, &finding).paragraphs.pop().unwrap()
     };
     let cluster = r#"
         title = "The leader of three partitions is cut off"
@@ -319,12 +325,7 @@ fn a_story_without_waits_follows_the_changed_or_the_named_partition() {
     );
     for (text, opening) in [(text, "Partition b-0"), (&named, "Partition a-0")] {
         let (scenario, finding) = first_finding(text);
-        let profile = &scenario.profiles()[0];
-        let fails_without_faults = false;
-        let story = Story::of(&scenario, profile, &finding, fails_without_faults)
-            .unwrap()
-            .unwrap()
-            .text();
+        let story = story_of(&scenario, &finding).text();
         assert!(story.starts_with(opening), "{story}");
     }
 }

@@ -320,8 +320,8 @@ fn shown_measurement<'a>(results: &'a PlanResults, group: &Group<'_>) -> Option<
     let [total] = group.totals[..] else {
         return None;
     };
-    let trial = results.trial.as_ref().filter(|_| total.runs > 1)?;
-    let checks = &trial.shown_runs()[total.cell?].checks;
+    let runs = results.shown_runs().filter(|_| total.runs > 1)?;
+    let checks = &runs[total.cell?].checks;
     let shown = checks.iter().find(|check| check.id == total.check.id)?;
     shown.measurement.as_deref()
 }
@@ -502,7 +502,7 @@ pub(super) fn verdict(results: &PlanResults, problems: &[Problem<'_>]) -> Headli
     let shown = expected.iter().map(|problem| demonstrated(&problem.main));
     let plan = &results.plan;
     let is_exploration = matches!(
-        plan.kind,
+        plan.kind(),
         CommandKind::Replay | CommandKind::Sweep | CommandKind::Worst
     ) && !plan.strictness().is_test();
     let reason = match listed(shown.unique()) {

@@ -35,6 +35,7 @@ use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 pub use search::search;
 use serde_json::json;
+pub use thresholds::thresholds;
 pub use worst::{replay_command, worst};
 
 use self::cells::CellMarks;
@@ -45,7 +46,6 @@ use crate::grid::Grid;
 use crate::group::grouped;
 use crate::human::{self, counted};
 use crate::run_log::{Details, RunDetails};
-use crate::threshold::Thresholds;
 
 /// More profiles than this are counted, not named.
 const NAMED_MAX: usize = 3;
@@ -102,10 +102,6 @@ pub fn sweep(
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    if let Some(found) = Thresholds::of(results) {
-        return thresholds::build(found, figures, folder);
-    }
-
     let plan = &results.plan;
     let grid = Grid::new(results);
     let mut table = if plan.axes.is_empty() {
@@ -393,7 +389,7 @@ fn document(
     });
 
     Document {
-        kind: plan.kind.into(),
+        kind: plan.kind().into(),
         name: plan.scenario.name().to_owned(),
         title: plan.scenario.title().trim_end_matches('.').into(),
         scope,
@@ -530,8 +526,8 @@ fn replaced_faults(results: &PlanResults) -> Option<String> {
 
 /// Says that only one seed of a test has run, as in the playground.
 fn missing_seeds(results: &PlanResults) -> Option<String> {
-    let planned = results.plan.trial?.count;
-    (results.trial.is_none() && results.is_complete()).then(|| {
+    let planned = results.plan.further_seeds()?.count;
+    (results.shown_runs().is_none() && results.is_complete()).then(|| {
         format!(
             "This shows one seed. The command isrlab replay tries {planned} seeds of this test, so its verdict can differ."
         )

@@ -86,7 +86,7 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
 
     let total = group.quoted();
     // Without `--where`, the failures that `--find` provokes are its subject.
-    let find = results.plan.find.as_ref();
+    let find = results.plan.find();
     let is_sought = total.check.excuse == Some(Excuse::Sought)
         && find.is_some_and(|find| find.condition.is_none());
     if total.outcome.is_failure() || (is_sought && !total.command.is_empty()) {
@@ -264,7 +264,7 @@ pub(super) fn which_cells(results: &PlanResults, group: &Group<'_>) -> String {
     // Only a problem has the line `got`, which names a single combination.
     let has_evidence = !group.check().kind.is_harm() && group.outcome().needs_attention();
     // The number of cells says nothing if a search has chosen them.
-    if plan.axes.is_empty() || plan.find.is_some() || (group.totals.len() == 1 && has_evidence) {
+    if plan.axes.is_empty() || plan.find().is_some() || (group.totals.len() == 1 && has_evidence) {
         return under;
     }
     format!(" in {}{under}", counted(group.totals.len(), "combination"))
@@ -277,9 +277,8 @@ pub(super) fn occasional_faults(results: &PlanResults) -> Vec<String> {
         let cell = total.cell.and_then(|cell| results.cell(cell));
         total.check.kind == CheckKind::Fault
             && total.check.status == Status::Held
-            && cell.is_some_and(|cell| {
-                total.runs < results.trial.as_ref().map_or(cell.runs, |_| seeds)
-            })
+            && cell
+                .is_some_and(|cell| total.runs < results.shown_runs().map_or(cell.runs, |_| seeds))
     });
 
     let sentences = occasional.iter().map(|group| {
@@ -523,10 +522,10 @@ pub(super) fn simulated_runs(results: &PlanResults, total: &CheckTotal) -> Strin
     }
     if seed.is_some() {
         let mut share = format!("{} of {} seeds", count(total.runs), count(seeds));
-        if plan.find.is_some() {
+        if plan.find().is_some() {
             share += " at that value";
         }
-        text += &if is_failure && results.trial.is_some() {
+        text += &if is_failure && results.shown_runs().is_some() {
             ", the first that failed".to_owned()
         } else if is_failure {
             format!("; {share} failed")

@@ -9,7 +9,7 @@ use std::path::Path;
 use isrlab_protocol::profile::Fix;
 use isrlab_protocol::properties::Property;
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{ClassicResult, Example};
+use isrlab_runner::fuzz::{ClassicResult, Example, FuzzFindings};
 use isrlab_runner::{
     CheckId, CheckKind, CheckTotal, Fact, Finding, Outcome, PlanResults, RunDifference, Status,
     quoted,
@@ -32,14 +32,14 @@ use crate::human::{self, count, counted, listed, plural};
 const CLASSICS: &str = "Classic fault sequences";
 
 /// Builds the document of `isrlab fuzz`.
-pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
+pub fn search(results: &PlanResults, search: &FuzzFindings, folder: Option<&Folder>) -> Document {
     let mut all = checks::problems(results);
-    join_limits_to_losses(results, &mut all);
+    join_limits_to_losses(results, search, &mut all);
     // The sort is stable, so the most serious findings stay first within each class.
     all.sort_by_key(|problem| {
         let is_finding = finding_of(&problem.main).is_some();
         let is_bug_of_isrlab = problem.main.outcome() == Outcome::Bug;
-        let is_about_user = is_about_user(results, problem);
+        let is_about_user = is_about_user(search, problem);
         (
             !is_bug_of_isrlab,
             !is_finding,
@@ -50,24 +50,24 @@ pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
     let finding_count = all.partition_point(|problem| finding_of(&problem.main).is_some());
     let (findings, gaps) = all.split_at(finding_count);
 
-    let steps = saved_examples(results).flat_map(steps);
+    let steps = saved_examples(search).flat_map(steps);
     let sections = vec![
-        Section::new("classics", CLASSICS, [classics(results)])
+        Section::new("classics", CLASSICS, [classics(search)])
             .without_title_in_text()
             .verbose(),
         Section::new("examples", "What happened", [Block::on_page(steps)]),
-        Section::new("coverage", "Coverage", coverage(results)).verbose(),
+        Section::new("coverage", "Coverage", coverage(results, search)).verbose(),
         checks::section(results, &all),
         super::background(results),
         super::reproduce(results, &super::same_bytes()),
     ];
 
-    let mut document = super::document(results, &all, scope(results), sections, folder);
-    document.caveats.extend(caveats(results, findings));
+    let mut document = super::document(results, &all, scope(results, search), sections, folder);
+    document.caveats.extend(caveats(results, search, findings));
     let position = document.checks.len().saturating_sub(1);
     document
         .checks
-        .splice(position..position, passed_runs(results));
+        .splice(position..position, passed_runs(results, search));
 
     // Each seed has another scenario, so the share of runs that left a check untested says nothing.
     document
@@ -76,7 +76,7 @@ pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
     let all_fixes = option_with_all_fixes(results, findings);
     let entries = findings
         .iter()
-        .map(|problem| entry(results, problem, all_fixes.as_deref(), folder));
+        .map(|problem| entry(results, search, problem, all_fixes.as_deref(), folder));
     document.checks.extend(entries);
     if results.outcome().is_failure() {
         document.verdict = Some(Headline::new(results.outcome(), failures(findings)));
@@ -85,11 +85,16 @@ pub fn search(results: &PlanResults, folder: Option<&Folder>) -> Document {
 }
 
 /// Moves each failed limit on `records_lost` into the problem of the loss that broke it, because both are one finding.
-fn join_limits_to_losses(results: &PlanResults, problems: &mut Vec<Problem<'_>>) {
+fn join_limits_to_losses(
+    results: &PlanResults,
+    search: &FuzzFindings,
+    problems: &mut Vec<Problem<'_>>,
+) {
     let mut index = 0;
     while index < problems.len() {
         let limit = &problems[index].main;
-        let is_its_loss = |loss: &Problem<'_>| is_broken_by_loss(results, limit, &loss.main);
+        let is_its_loss =
+            |loss: &Problem<'_>| is_broken_by_loss(results, search, limit, &loss.main);
         // `checks::problems` sorts the failed losses before the expectations.
         match problems[..index].iter().position(is_its_loss) {
             Some(loss) => {
@@ -102,7 +107,12 @@ fn join_limits_to_losses(results: &PlanResults, problems: &mut Vec<Problem<'_>>)
 }
 
 /// Whether `limit` is a failed expectation that reads only `records_lost`, and `loss` can explain all its runs.
-fn is_broken_by_loss(results: &PlanResults, limit: &Group<'_>, loss: &Group<'_>) -> bool {
+fn is_broken_by_loss(
+    results: &PlanResults,
+    search: &FuzzFindings,
+    limit: &Group<'_>,
+    loss: &Group<'_>,
+) -> bool {
     let Some(index) = limit.check().id.expectation() else {
         return false;
     };
@@ -111,7 +121,7 @@ fn is_broken_by_loss(results: &PlanResults, limit: &Group<'_>, loss: &Group<'_>)
     let both_failed = limit.outcome().is_failure() && loss.outcome().is_failure();
 
     let first_run = |group| {
-        let example = example_of(results, group)?;
+        let example = example_of(search, group)?;
         Some((&example.profile, example.seed, &example.classic))
     };
     reads_only_losses
@@ -125,33 +135,29 @@ fn finding_of(group: &Group<'_>) -> Option<Finding> {
     Finding::shown_by(group.check())
 }
 
-fn classic_results(results: &PlanResults) -> impl Iterator<Item = &ClassicResult> {
-    results.search.iter().flat_map(|search| &search.classics)
-}
-
 /// Returns the names of the classic sequences that have the finding of a group.
-fn classics_with<'a>(results: &'a PlanResults, group: &Group<'_>) -> Vec<&'a String> {
+fn classics_with<'a>(search: &'a FuzzFindings, group: &Group<'_>) -> Vec<&'a String> {
     let finding = finding_of(group);
     let has_finding = |classic: &&ClassicResult| {
         let mut findings = classic.findings.iter();
         findings.any(|other| Some(other) == finding.as_ref())
     };
-    let classics = classic_results(results).filter(has_finding);
+    let classics = search.classics.iter().filter(has_finding);
     classics.map(|classic| &classic.name).unique().collect()
 }
 
 /// Whether a problem is about the user's checks or settings, or needs only a classic fault. A rare bug is none of these.
-fn is_about_user(results: &PlanResults, problem: &Problem<'_>) -> bool {
+fn is_about_user(search: &FuzzFindings, problem: &Problem<'_>) -> bool {
     problem.groups().any(|group| {
         let kind = group.check().kind;
         kind.is_users()
             || kind == CheckKind::AllowedLoss
-            || !classics_with(results, group).is_empty()
+            || !classics_with(search, group).is_empty()
     })
 }
 
 /// Says what ran: the profiles, the runs and the seeds.
-fn scope(results: &PlanResults) -> String {
+fn scope(results: &PlanResults, search: &FuzzFindings) -> String {
     let plan = &results.plan;
     // No table of a search names the profiles.
     let mut text = if plan.profiles.len() <= super::NAMED_MAX {
@@ -162,7 +168,7 @@ fn scope(results: &PlanResults) -> String {
     text += &super::changed_bugs(plan);
 
     let random = results.runs_finished;
-    let classic: u64 = classic_results(results).map(|classic| classic.runs).sum();
+    let classic: u64 = search.classics.iter().map(|classic| classic.runs).sum();
     text += &format!(", {}", counted(random + classic, "run"));
     if classic == 0 {
         text += " with random faults";
@@ -174,19 +180,20 @@ fn scope(results: &PlanResults) -> String {
         );
     }
 
-    let has_budget_left = results.search.iter().any(|search| search.has_budget_left);
-    if !has_budget_left {
+    if !search.has_budget_left {
         text += &format!(" ({})", human::seeds(plan.seeds.first, plan.seeds.count));
     }
     text
 }
 
 /// Counts the classic sequences and the random runs without a finding. An allowed loss is a finding too.
-fn passed_runs(results: &PlanResults) -> Option<Entry> {
-    let survived = classic_results(results)
+fn passed_runs(results: &PlanResults, search: &FuzzFindings) -> Option<Entry> {
+    let survived = search
+        .classics
+        .iter()
         .filter(|classic| classic.runs > 0 && classic.gap.is_none() && classic.findings.is_empty());
 
-    let harmed = results.search.as_ref()?.runs_with_findings;
+    let harmed = search.runs_with_findings;
     let counts = checks::list_counts([
         (survived.count(), "classic fault sequence"),
         ((results.runs_finished - harmed) as usize, "random run"),
@@ -217,8 +224,8 @@ fn failures(findings: &[Problem<'_>]) -> String {
 }
 
 /// Says which classic fault sequences the cluster survives. Profiles with the same result share a row.
-fn classics(results: &PlanResults) -> Block {
-    let all = classic_results(results);
+fn classics(search: &FuzzFindings) -> Block {
+    let all = search.classics.iter();
     let mut rows = Vec::new();
     for (name, classics) in grouped(all.map(|classic| (&classic.name, classic))) {
         let by_verdict = grouped(
@@ -276,8 +283,8 @@ impl<'a> SavedExample<'a> {
     }
 }
 
-fn saved_examples(results: &PlanResults) -> impl Iterator<Item = SavedExample<'_>> {
-    let all = results.search.iter().flat_map(|search| &search.examples);
+fn saved_examples(search: &FuzzFindings) -> impl Iterator<Item = SavedExample<'_>> {
+    let all = search.examples.iter();
     all.filter_map(SavedExample::of)
 }
 
@@ -318,6 +325,7 @@ fn option_with_all_fixes(results: &PlanResults, findings: &[Problem<'_>]) -> Opt
 /// `all_fixes` comes from [`option_with_all_fixes`].
 fn entry(
     results: &PlanResults,
+    search: &FuzzFindings,
     problem: &Problem<'_>,
     all_fixes: Option<&str>,
     folder: Option<&Folder>,
@@ -330,8 +338,8 @@ fn entry(
         problems::add_evidence(&mut entry, results, group, no_runs);
     }
 
-    let example = example_of(results, group);
-    entry.add(Label::When, when(results, group, example));
+    let example = example_of(search, group);
+    entry.add(Label::When, when(search, group, example));
     for other in &problem.others {
         let text = problems::also(results, problem, other);
         entry.add(
@@ -376,15 +384,15 @@ fn runs(group: &Group<'_>) -> u64 {
 }
 
 /// Returns the first example of a group's finding.
-fn example_of<'a>(results: &'a PlanResults, group: &Group<'_>) -> Option<&'a Example> {
+fn example_of<'a>(search: &'a FuzzFindings, group: &Group<'_>) -> Option<&'a Example> {
     let finding = finding_of(group)?;
-    let mut examples = results.search.iter().flat_map(|search| &search.examples);
+    let mut examples = search.examples.iter();
     examples.find(|example| example.finding == finding)
 }
 
 /// Says which runs have a finding, and how easily its example fails.
-fn when(results: &PlanResults, group: &Group<'_>, example: Option<&Example>) -> String {
-    let classics = classics_with(results, group);
+fn when(search: &FuzzFindings, group: &Group<'_>, example: Option<&Example>) -> String {
+    let classics = classics_with(search, group);
     let runs = runs(group);
     let mut text = match (&classics[..], example) {
         ([only], _) if runs == 1 => only.to_string(),
@@ -449,9 +457,9 @@ fn steps(saved: SavedExample<'_>) -> [Block; 2] {
 }
 
 /// Says what the search did not try or judge, and how to read its counts.
-fn caveats(results: &PlanResults, findings: &[Problem<'_>]) -> Vec<String> {
+fn caveats(results: &PlanResults, search: &FuzzFindings, findings: &[Problem<'_>]) -> Vec<String> {
     let mut sentences = Vec::new();
-    let skipped = classic_results(results).filter(|classic| classic.runs == 0);
+    let skipped = search.classics.iter().filter(|classic| classic.runs == 0);
     let skipped = skipped.filter_map(|classic| Some((classic.gap.as_ref()?, &classic.name)));
     let mut untried = grouped(skipped.unique())
         .into_iter()
@@ -513,8 +521,8 @@ fn unused_allowances(results: &PlanResults, problems: &[Problem<'_>]) -> String 
 }
 
 /// Says how much the search has tested, and how it limits the faults that destroy records.
-fn coverage(results: &PlanResults) -> Vec<Block> {
-    let mut blocks = vec![coverage_counts(results)];
+fn coverage(results: &PlanResults, search: &FuzzFindings) -> Vec<Block> {
+    let mut blocks = vec![coverage_counts(results, search)];
     if is_safe(results) {
         let limits = results.plan.scenario.file().fuzz.as_ref();
         let is_random = limits.is_some_and(|limits| limits.random_cluster == Some(true));
@@ -536,8 +544,7 @@ fn coverage(results: &PlanResults) -> Vec<Block> {
 }
 
 /// Counts the events, situations and runs, and names the situations and faults that never occurred.
-fn coverage_counts(results: &PlanResults) -> Block {
-    let search = results.search.clone().unwrap_or_default();
+fn coverage_counts(results: &PlanResults, search: &FuzzFindings) -> Block {
     let runs_that_tested = |id: CheckId| -> u64 {
         results
             .about(id)
@@ -562,7 +569,7 @@ fn coverage_counts(results: &PlanResults) -> Block {
         ("combinations of situations reached", count(search.states)),
         (
             "situations never reached",
-            or_none(search.conditions_never_reached),
+            or_none(search.conditions_never_reached.clone()),
         ),
         (
             "faults that never had an effect",

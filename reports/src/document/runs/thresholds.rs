@@ -1,5 +1,6 @@
 //! The document of `sweep --find`.
 
+use isrlab_runner::PlanResults;
 use isrlab_runner::folder::Folder;
 use isrlab_runner::threshold::{Answer, Direction, PASSING_SEEDS, Tally, Threshold};
 use isrlab_scenarios::ColumnUnit;
@@ -16,12 +17,13 @@ use crate::human::{self, counted};
 use crate::threshold::Thresholds;
 
 /// Builds the document. It answers a question, so it lists only the checks that did not hold.
-pub(super) fn build(
-    thresholds: Thresholds<'_>,
+pub fn thresholds(
+    results: &PlanResults,
+    found: &[Threshold],
     figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
-    let results = thresholds.results;
+    let thresholds = Thresholds::new(results, found);
     let mut problems = checks::problems(results);
     // The far end of a range harms clients on purpose, and no expectation would make the search fail on that.
     problems.retain(|problem| !problem.main.check().kind.is_harm());
@@ -61,7 +63,7 @@ fn scope(thresholds: Thresholds<'_>) -> String {
 
 /// Returns the table of thresholds, between its heading and the notes on how to read it.
 fn answers(thresholds: Thresholds<'_>) -> Vec<Block> {
-    let all = &thresholds.results.thresholds;
+    let all = thresholds.all;
     let predicate = thresholds.predicate();
     let side = |threshold: &Threshold| match threshold.answer? {
         Answer::Found {
@@ -99,7 +101,7 @@ fn answers(thresholds: Thresholds<'_>) -> Vec<Block> {
 
 /// Explains [`Answer::Never`] or [`Answer::Always`], if a search has it. Both speak only of the majority of the seeds.
 fn no_threshold(thresholds: Thresholds<'_>, answer: Answer) -> Option<String> {
-    let all = &thresholds.results.thresholds;
+    let all = thresholds.all;
     let searches = all.iter().filter(|search| search.answer == Some(answer));
     let searches = searches.collect_vec();
     let text = thresholds.text(searches.first()?);
@@ -138,7 +140,7 @@ fn no_threshold(thresholds: Thresholds<'_>, answer: Answer) -> Option<String> {
 
 /// Returns the table of the values at which new seeds passed; nothing without any.
 fn passing(thresholds: Thresholds<'_>) -> Vec<Block> {
-    let mut all = thresholds.results.thresholds.iter();
+    let mut all = thresholds.all.iter();
     if all.all(|threshold| threshold.passing.is_none()) {
         return Vec::new();
     }
@@ -159,7 +161,7 @@ fn passing(thresholds: Thresholds<'_>) -> Vec<Block> {
 fn table(thresholds: Thresholds<'_>, caption: &str, text: impl Fn(&Threshold) -> String) -> Block {
     let plan = &thresholds.results.plan;
     if plan.varied_axes().is_empty() {
-        let mut table = TableBuilder::new(caption, &thresholds.results.thresholds);
+        let mut table = TableBuilder::new(caption, thresholds.all);
         table.text("profile", |threshold| plan.profile(threshold.cell).name());
         table.text(thresholds.axis().key(), |threshold| text(threshold));
         return table.build();

@@ -29,15 +29,13 @@ use crate::ranking;
 const THIN_LOAD_DIVISOR: u64 = 10;
 
 /// Builds the document of `isrlab worst`.
-///
-/// # Panics
-/// If the results have no ranking.
-pub fn worst(results: &PlanResults, figures: &[Figure], folder: Option<&Folder>) -> Document {
+pub fn worst(
+    results: &PlanResults,
+    ranking: &Ranking,
+    figures: &[Figure],
+    folder: Option<&Folder>,
+) -> Document {
     let plan = &results.plan;
-    let ranking = results
-        .ranking
-        .as_ref()
-        .expect("the command is isrlab worst");
     let cases = plan.cases(0).expect("the plan was checked");
     let problems = checks::problems(results);
 

@@ -13,7 +13,7 @@ use crate::wording;
 /// Builds a figure for each metric by which a sweep compares formulas.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
     let plan = &grid.results.plan;
-    if plan.kind != CommandKind::Sweep {
+    if plan.kind() != CommandKind::Sweep {
         return Vec::new();
     }
     let metrics = plan.formula_metrics().into_iter();

@@ -109,7 +109,7 @@ impl Manifest {
         Manifest {
             plan_sha256: Some(digest(plan.to_json().as_bytes())),
             inputs_sha256: input_digests(&plan.scenario),
-            ..Manifest::new(plan.kind, plan.scenario.name(), command)
+            ..Manifest::new(plan.kind(), plan.scenario.name(), command)
         }
     }
 

@@ -3,7 +3,7 @@
 //! | method                           | what the command does                                        |
 //! |----------------------------------|--------------------------------------------------------------|
 //! | [`Plan::command`]                | repeats the plan, with options that the caller adds          |
-//! | [`Plan::replay_command`]         | repeats all runs of a replay                                 |
+//! | [`Plan::command_line`]           | repeats all runs                                             |
 //! | [`Plan::repeat_command`]         | replays one run                                              |
 //! | [`Plan::set_violation_commands`] | shows one violation in one run                               |
 //!
@@ -14,10 +14,11 @@
 use std::collections::BTreeMap;
 
 use isrlab_protocol::Profile;
-use isrlab_scenarios::{Layer, LayerKind};
+use isrlab_scenarios::{Axis, Layer, LayerKind, RunCondition};
 use isrlab_sim::engine::SimDuration;
 
 use super::{Plan, Seeds};
+use crate::execution::command_kind::CommandKind;
 use crate::execution::slashes::typed_path;
 use crate::{Check, CheckKind, CheckTotal, Status};
 
@@ -92,14 +93,24 @@ impl Plan {
         self.prefix(verb, profiles, Some(cell), files) + &options("--seed", [seed])
     }
 
-    /// Returns the `isrlab replay` that repeats all runs.
-    pub fn replay_command(&self) -> String {
+    /// Returns the command that repeats all runs.
+    pub fn command_line(&self) -> String {
         let Seeds { first, count } = self.seeds;
+        // With `--seed`, a replay would try no further seeds.
+        let seed = self.further_seeds().is_none().then_some(first);
+        let seeds = match self.kind() {
+            CommandKind::Replay => (count > 1).then_some(count),
+            _ => self.find().is_none().then_some(count),
+        };
         self.command(&[
-            // With this option, the command would try no further seeds.
-            options("--seed", self.trial.is_none().then_some(first)),
-            options("--seeds", (count > 1).then_some(count)),
+            options("--faults", self.faults_max()),
+            options("--vary", self.varied_axes().iter().map(Axis::source_text)),
+            options("--find", self.searched_range()),
+            options("--where", self.condition().map(RunCondition::text)),
+            options("--seed", seed),
+            options("--seeds", seeds),
             self.gate_options(),
+            options("--plot", self.plots.iter().map(|plot| plot.name())),
         ])
     }
 
@@ -107,7 +118,7 @@ impl Plan {
     /// and `--strict`.
     pub fn command(&self, own: &[String]) -> String {
         self.prefix(
-            self.kind.into(),
+            self.kind().into(),
             &self.profiles,
             None,
             self.needed_files(None),

@@ -4,7 +4,7 @@ use isrlab_scenarios::Provenance;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::{Plan, StoredPlan, invalid};
+use super::{Mode, Plan, Shrinking, StoredPlan, invalid};
 use crate::RunError;
 
 /// The parts of a command that change its files, but none of its runs.
@@ -18,6 +18,9 @@ pub(super) struct Presentation {
     provenance: Provenance,
     /// The notes on the input, which the page shows.
     notes: Vec<String>,
+    /// `--no-shrink`. Only a search has it, and only from version 0.3.0 on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    no_shrink: Option<bool>,
 }
 
 /// A plan that was read from a result folder.
@@ -44,6 +47,7 @@ impl Plan {
                 .collect(),
             provenance: self.scenario.provenance(&self.axes),
             notes,
+            no_shrink: matches!(self.mode, Mode::Fuzz(_)).then(|| self.skips_shrinking()),
         };
         let stored = StoredPlan {
             presentation: Some(presentation),
@@ -52,21 +56,22 @@ impl Plan {
         stored.to_json()
     }
 
-    /// Reads the content of a `plan.json` that any version has written for this `command`. It opens no other file.
+    /// Reads the content of a `plan.json` that any version has written. It opens no other file.
+    ///
+    /// Older files lack two options, which their `command` then has.
     ///
     /// # Errors
     /// If the file is damaged, or if this version refuses its scenario or one of its options.
     pub fn from_file(json: &[u8], command: &str) -> Result<RestoredPlan, RunError> {
         let mut stored = StoredPlan::parse(json)?;
         let version = stored.version.clone();
-        let is_trial = stored.is_trial;
         let has_first_format = stored.presentation.is_none();
         let given = stored.presentation.take().unwrap_or_default();
 
         let mut plan = Plan::from_stored(stored, given.provenance)?;
-        if is_trial {
-            plan.trial = Some(plan.seeds);
-            plan.seeds.count = 1;
+        let had_option = || command.split(' ').any(|word| word == "--no-shrink");
+        if matches!(plan.mode, Mode::Fuzz(_)) && given.no_shrink.unwrap_or_else(had_option) {
+            plan.mode = Mode::Fuzz(Shrinking::Off);
         }
         plan.plots = given
             .plots

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use isrlab_scenarios::{Axis, LoadError, RunCondition, SearchedRange};
 
-use super::Plan;
+use super::{Mode, Plan};
 use crate::RunError;
 
 /// The most thresholds of one command. Each takes about a hundred runs, and stays in memory.
@@ -81,23 +81,23 @@ impl Plan {
 
         self.axes.push(range.axis.clone());
         self.seeds.count = 1;
-        self.find = Some(Arc::new(Find { range, condition }));
+        self.mode = Mode::Find(Arc::new(Find { range, condition }));
         Ok(self)
     }
 
     /// Returns the argument of `--find`.
     pub(crate) fn searched_range(&self) -> Option<&str> {
-        Some(self.find.as_ref()?.range.axis.source_text())
+        Some(self.find()?.range.axis.source_text())
     }
 
     /// Returns the condition of `--where`.
     pub(crate) fn condition(&self) -> Option<&RunCondition> {
-        self.find.as_ref()?.condition.as_ref()
+        self.find()?.condition.as_ref()
     }
 
     /// Returns the axes without the key of `--find`.
     pub fn varied_axes(&self) -> &[Axis] {
-        &self.axes[..self.axes.len() - usize::from(self.find.is_some())]
+        &self.axes[..self.axes.len() - usize::from(self.find().is_some())]
     }
 
     /// Returns the cell that differs from `cell` only in its last key, which has the value with this index.
@@ -127,7 +127,7 @@ impl Plan {
     pub(super) fn in_its_option(&self, error: LoadError) -> LoadError {
         let line = error.snippet.as_ref().map_or("", |snippet| &snippet.text);
         let key = line.split('=').next();
-        match &self.find {
+        match self.find() {
             Some(find) if error.file == "--vary" && key == Some(find.range.axis.key()) => {
                 error.in_option("--find")
             }

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools;
 
-use super::{Plan, Seeds};
+use super::{Mode, Plan, Seeds};
 use crate::RunError;
-use crate::execution::command_kind::CommandKind;
 
 /// The most runs of a plan.
 pub(crate) const RUNS_MAX: usize = 1_000_000_000;
@@ -27,11 +26,12 @@ impl Plan {
         let profiles = self.profiles.len();
 
         // `--find` runs only a few values of its key, and has a limit of its own.
-        let cells_max = match self.kind {
-            CommandKind::Worst => WORST_CELLS_MAX,
+        let cells_max = match self.mode {
+            Mode::Find(_) => usize::MAX,
+            Mode::Worst(_) => WORST_CELLS_MAX,
             _ => CELLS_MAX,
         };
-        if self.find.is_none() && self.cells() > cells_max {
+        if self.cells() > cells_max {
             let factors = self.axes.iter().map(|axis| {
                 let count = axis.values().len();
                 format!("{count} values of {}", axis.key())

@@ -6,11 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use isrlab_scenarios::Axis;
 use itertools::Itertools;
 
-use super::{Cell, Plan, options};
-use crate::execution::command_kind::CommandKind;
+use super::{Cell, Mode, Plan};
 use crate::faults::{CASES_MAX, Case, Cases, Kind};
 use crate::{RunError, Source};
 
@@ -49,21 +47,8 @@ impl Plan {
         let mut plan = self.into_sweep(vary, seeds.or(Some(SEEDS)))?;
         // The scenario's `[sweep]` is about its own faults.
         plan.axes.truncate(vary.len());
-        plan.kind = CommandKind::Worst;
-        plan.faults = Some(FaultDimension::new(faults_max));
+        plan.mode = Mode::Worst(FaultDimension::new(faults_max));
         Ok(plan)
-    }
-
-    /// Returns the `isrlab worst` that repeats all runs.
-    pub fn worst_command(&self) -> String {
-        let faults_max = self.faults.iter().map(|faults| faults.faults_max);
-        self.command(&[
-            options("--faults", faults_max),
-            options("--vary", self.axes.iter().map(Axis::source_text)),
-            options("--seed", [self.seeds.first]),
-            options("--seeds", [self.seeds.count]),
-            self.gate_options(),
-        ])
     }
 
     /// Returns the cell that has the profile and the values of `cell`, without its fault.
@@ -106,7 +91,7 @@ impl Plan {
     /// # Errors
     /// If the scenario is invalid with the values of this cell, or has no case or too many.
     pub fn cases(&self, cell: usize) -> Result<Arc<Cases>, RunError> {
-        let Some(faults) = &self.faults else {
+        let Mode::Worst(faults) = &self.mode else {
             return Err(RunError::refused("the plan has the scenario's own faults"));
         };
         let combination = self.combination_of(cell);

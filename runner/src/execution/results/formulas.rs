@@ -32,7 +32,7 @@ impl Plan {
     /// Returns the metrics by which the results compare formulas: those of `--plot` that are about a reported lag, and
     /// the time with a wrong lag if the user has a formula. A replay of one seed shows its run instead.
     pub fn formula_metrics(&self) -> Vec<MetricId> {
-        if self.kind != CommandKind::Sweep && self.seeds.count == 1 {
+        if self.kind() != CommandKind::Sweep && self.seeds.count == 1 {
             return Vec::new();
         }
 

@@ -4,7 +4,7 @@
 use itertools::Itertools;
 
 use crate::execution::budget::COST_MAX;
-use crate::{Budget, Explanation, Fact, PlanResults, Repeating};
+use crate::{Budget, Explanation, Fact, PlanResults, Repeat, Repeating};
 
 /// The most runs that a command can have and still get a suggested duration. Testing a duration repeats every run.
 const TESTED_RUNS_MAX: usize = 100;
@@ -51,7 +51,7 @@ impl PlanResults {
         // The work of a run grows with its length, so a hopeless test need not start.
         let (first_cell, first_run) = cut_short[0];
         let growth = seconds as f64 * 1e9 / first_run.settled_ns.max(1) as f64;
-        let run_count = plan.runs() as u64 * plan.trial.map_or(1, |seeds| seeds.count);
+        let run_count = plan.runs() as u64 * plan.further_seeds().map_or(1, |seeds| seeds.count);
         let total_cost = growth * (first_run.cost * run_count) as f64;
         if growth > GROWTH_MAX && total_cost > CHEAP_COST_MAX as f64 {
             return None;
@@ -65,15 +65,19 @@ impl PlanResults {
             let cell = plan.prepare(number).ok()?;
             let scenario = cell.scenario.with_overrides(&option).ok()?;
             let longer = plan.cell_with(number, scenario).ok()?;
-            let seeds = match plan.trial {
+            let seeds = match plan.further_seeds() {
                 Some(seeds) => seeds.iter().collect_vec(),
                 None => plan.runs_of(number).map(|run| plan.run(run).1).collect(),
             };
-            runs.extend(seeds.into_iter().map(|seed| (longer.clone(), seed)));
+            runs.extend(
+                seeds
+                    .into_iter()
+                    .map(|seed| Repeat::new(longer.clone(), seed)),
+            );
         }
 
         // Start with the first run that was cut short. If the duration is still too short, that run usually shows it.
-        runs.sort_by_key(|(cell, seed)| (cell.number, *seed) != (first_cell, first_run.seed));
+        runs.sort_by_key(|run| (run.cell.number, run.seed) != (first_cell, first_run.seed));
         let (first, others) = runs.split_at(1);
         if budget
             .run(first, first_run.cost)
@@ -86,7 +90,7 @@ impl PlanResults {
         for result in budget.run(others, first_run.cost) {
             match result {
                 // The seeds of a large test exceed the budget. Advice that fits those that ran is better than none.
-                Err(_) if plan.trial.is_some() && !budget.control.is_stopped() => {}
+                Err(_) if plan.further_seeds().is_some() && !budget.control.is_stopped() => {}
                 result => {
                     if result.ok()??.is_cut_short() {
                         return None;

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Reversal, Scenario};
-use isrlab_sim::event::Cause;
+use isrlab_sim::event::{Cause, NoObserver};
 use itertools::Itertools;
 
 use self::repetitions::Experiment;
@@ -29,8 +29,8 @@ use crate::execution::digest::RunDigest;
 use crate::execution::fuzz_results::Example;
 use crate::faults::template::kept_expectations;
 use crate::{
-    Cell, Check, CheckId, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, RunError,
-    run_unobserved,
+    Check, CheckId, CheckKind, CheckTotal, Finding, Outcome, Plan, PlanResults, Ranking, Repeat,
+    RunError,
 };
 use isrlab_verdicts::Explanation;
 
@@ -86,21 +86,11 @@ impl PlanResults {
     /// Adds an [`Explanation`] to each failed check by repeating runs, and suggests a longer duration for runs that
     /// ended before the cluster had settled. Repeats nothing if neither problem occurred.
     ///
-    /// For `isrlab fuzz`, it repeats the first example of each [`Finding`]. After an interrupt, the explanations are
-    /// incomplete.
+    /// After an interrupt, the explanations are incomplete.
     ///
     /// # Errors
     /// If a cell cannot be built.
     pub fn explain(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
-        if self.search.is_some() {
-            self.explain_examples(budget);
-            return Ok(());
-        }
-
-        if self.ranking.is_some() {
-            return self.explain_worst_faults(budget);
-        }
-
         self.explain_cells(budget)?;
         self.suggest_duration(budget);
         Ok(())
@@ -168,7 +158,11 @@ impl PlanResults {
     }
 
     /// Explains each failed check of `isrlab worst` in the run that a report quotes.
-    fn explain_worst_faults(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
+    pub(crate) fn explain_worst_faults(
+        &mut self,
+        ranking: &Ranking,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), RunError> {
         let plan = &self.plan;
         let failed = self
             .checks
@@ -187,15 +181,10 @@ impl PlanResults {
             .iter_mut()
             .filter(|total| quoted.contains(total))
         {
-            let Some(run) = self
-                .ranking
-                .as_ref()
-                .and_then(|ranking| ranking.run_of(total))
-            else {
+            let Some(run) = ranking.run_of(total) else {
                 continue;
             };
-            let mut cell = plan.prepare(run.cell)?;
-            cell.end_load_at(run.duration_ns);
+            let repeat = Repeat::of(plan, run.cell, run.seed)?.ending_load_at(run.duration_ns);
 
             let profile = plan.profile(run.cell);
             let kept = kept_expectations(&plan.scenario, profile).collect_vec();
@@ -205,16 +194,19 @@ impl PlanResults {
                 None => check.key() == total.check.key(),
             };
             let base = &plan.cases(run.cell)?.base;
-            let explanation = explain_run(cell, run.seed, base, profile, is_same, budget);
+            let explanation = explain_run(repeat, base, profile, is_same, budget);
             total.check.explanation = explanation.map(Box::new);
         }
         Ok(())
     }
 
-    fn explain_examples(&mut self, budget: &mut Budget<'_>) {
+    /// Like [`Self::explain`], for `isrlab fuzz`. It repeats the first of the `examples` of each [`Finding`].
+    pub fn explain_examples(&mut self, examples: &[Example], budget: &mut Budget<'_>) {
         let plan = &self.plan;
-        let examples = self.search.iter().flat_map(|search| &search.examples);
-        for example in examples.dedup_by(|first, next| first.finding == next.finding) {
+        for example in examples
+            .iter()
+            .dedup_by(|first, next| first.finding == next.finding)
+        {
             let total = self.checks.iter_mut().find(|total| {
                 total.profile == example.profile
                     && can_depend_on_changes(&total.check)
@@ -250,12 +242,12 @@ fn explain_example(
     let seed = scenario.seed();
     let mut cell = plan.cell_with(number, scenario).ok()?;
     cell.policy = plan.policy();
-    cell.end_load_at(example.duration_ns);
+    let repeat = Repeat::new(cell, seed).ending_load_at(example.duration_ns);
 
     let finding = Some(example.finding_in_text(plan));
     let is_same = |check: &Check| Finding::of(check) == finding;
     let profile = plan.profile(number);
-    let mut explanation = explain_run(cell, seed, &plan.scenario, profile, is_same, budget)?;
+    let mut explanation = explain_run(repeat, &plan.scenario, profile, is_same, budget)?;
 
     // Report the fuzzer's seed, which the user has seen. The simulation's seed differs from it if the fuzzer derived
     // this scenario from an earlier scenario.
@@ -268,8 +260,7 @@ fn explain_example(
 /// Explains the check that `is_wanted` selects, in a run whose faults have replaced those of the user's scenario `base`.
 /// Returns `None` if the run has no such check.
 fn explain_run(
-    cell: Cell,
-    seed: u64,
+    repeat: Repeat,
     base: &Scenario,
     profile: &Profile,
     is_wanted: impl Fn(&Check) -> bool,
@@ -281,15 +272,15 @@ fn explain_run(
 
     // Do the run again, because a search does not keep the results of single runs.
     let keep_going = &mut |_| !budget.control.is_stopped();
-    let record = run_unobserved(&cell, seed, keep_going).ok()??;
+    let record = repeat.run(&mut NoObserver, keep_going).ok()??.record;
     let check = record.checks.iter().find(|check| is_wanted(check))?;
 
-    let drawn = cell.scenario.clone();
+    let drawn = repeat.cell.scenario.clone();
     let reverse = |reversal: &Reversal| drawn.with_reversal(reversal, base, profile).ok();
     let runs = [record.digest()];
 
     // If more seeds are needed, they run with the same faults. Only the simulation's seed varies.
-    let mut experiment = Experiment::new(budget, cell);
+    let mut experiment = Experiment::new(budget, repeat.cell);
     let mut changes = experiment.users_changes(base, profile, reverse, runs.to_vec());
     Some(experiment.explain(&mut changes, check, &runs))
 }

@@ -11,7 +11,7 @@ use itertools::Itertools;
 
 use crate::execution::budget::{Budget, LeftOut};
 use crate::execution::digest::{RunDigest, lacks_test};
-use crate::{Cell, Check, CheckId, Fact, Status};
+use crate::{Cell, Check, CheckId, Fact, Repeat, Status};
 use isrlab_verdicts::harm::PRICED;
 use isrlab_verdicts::{Increase, Price, Remedy, RunDifference};
 
@@ -90,9 +90,8 @@ impl<'a, 'b> Experiment<'a, 'b> {
         let is_missing = |repetition: &&Repetition| !self.checks.contains_key(repetition);
         let missing = repetitions.iter().filter(is_missing).collect_vec();
         let runs = missing.iter().map(|repetition| {
-            let mut cell = self.variants[repetition.variant].cell.clone();
-            cell.end_load_at(repetition.duration.as_nanos());
-            (cell, repetition.seed)
+            let cell = self.variants[repetition.variant].cell.clone();
+            Repeat::new(cell, repetition.seed).ending_load_at(repetition.duration.as_nanos())
         });
 
         let results = self.budget.run(&runs.collect_vec(), cost);

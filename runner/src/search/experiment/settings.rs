@@ -13,7 +13,7 @@ use itertools::Itertools;
 use super::repetitions::{Experiment, Variant};
 use crate::execution::budget::{LeftOut, REPETITIONS_MAX};
 use crate::execution::digest::RunDigest;
-use crate::{Check, CheckId, Measurement};
+use crate::{Check, CheckId, Measurement, Repeat};
 use isrlab_verdicts::{Explanation, Remedy, RunDifference, SeedSample, Spread};
 
 /// The number of seeds that must fail without a change, before [`Experiment::test_against_chance`] can rule out chance.
@@ -193,7 +193,7 @@ impl Experiment<'_, '_> {
 
             let last = sample.last().expect("a sample starts with a run");
             let seeds = (1..=count as u64).map(|step| last.seed.wrapping_add(step));
-            let runs = seeds.map(|seed| (self.original.clone(), seed));
+            let runs = seeds.map(|seed| Repeat::new(self.original.clone(), seed));
             for result in self.budget.run(&runs.collect_vec(), last.cost) {
                 // Stop if a simulation fails, because the seeds of the sample must be consecutive.
                 sample.push(result?.ok_or(LeftOut)?.digest());

@@ -826,21 +826,20 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::folder::CommandKind;
-    use crate::search::fuzz::{Fuzzer, Shrinking};
-    use crate::{PlanResults, Seeds, Stop};
+    use crate::search::fuzz::{FuzzFindings, Fuzzer, Shrinking};
+    use crate::{Mode, PlanResults, Seeds, Stop};
 
     const TEXT: &str = "title = 't'\nduration = '20s'\nbrokers = 3\ncompare = ['kafka-4.4']
 topic = [{ name = 't', replicas = [1, 2, 3] }]
 producer = [{ name = 'p', rate = '1/s' }]
 fuzz.kinds = ['crash', 'pause']";
 
-    fn search(simulate: Simulate) -> PlanResults {
+    fn search(simulate: Simulate) -> (PlanResults, FuzzFindings) {
         let plan = Plan {
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
             strict: true,
-            kind: CommandKind::Fuzz,
+            mode: Mode::Fuzz(Shrinking::On),
             ..Plan::replay(Scenario::parse(TEXT, "t").unwrap(), "t")
         };
         let control = Control::default();
@@ -864,19 +863,20 @@ fuzz.kinds = ['crash', 'pause']";
 
     #[test]
     fn a_panic_and_an_overload_do_not_end_the_search() {
-        let results = search(
-            |campaign, plan, cell, keep_going| match cell.scenario.seed() {
-                6 | 8 => panic!("as planned"),
-                7 => Err(RunError::refused("too many messages")),
-                _ => campaign.simulate(plan, cell, keep_going),
-            },
-        );
+        let (results, findings) =
+            search(
+                |campaign, plan, cell, keep_going| match cell.scenario.seed() {
+                    6 | 8 => panic!("as planned"),
+                    7 => Err(RunError::refused("too many messages")),
+                    _ => campaign.simulate(plan, cell, keep_going),
+                },
+            );
         assert_eq!(
             (results.runs_finished, results.outcome()),
             (5, Outcome::Bug)
         );
         assert!(has(&results, Fact::ScenarioRefused));
-        let example = &results.search.unwrap().examples[0];
+        let example = &findings.examples[0];
         assert_eq!(
             (example.finding.property.as_str(), example.seed),
             ("panic", 6)
@@ -911,8 +911,8 @@ producer = [{ name = 'p', topic = 'a', rate = '1/s' }, { name = 'q', topic = 'b'
     #[test]
     fn a_search_says_if_no_run_tested_recovery() {
         let gap = Fact::RecoveryUntested;
-        assert!(!has(&search(Campaign::simulate), gap));
-        let results = search(|campaign, plan, cell, keep_going| {
+        assert!(!has(&search(Campaign::simulate).0, gap));
+        let (results, _) = search(|campaign, plan, cell, keep_going| {
             let mut run = campaign.simulate(plan, cell, keep_going)?.unwrap();
             run.checks.retain(|check| !check.is(Property::Recovers));
             Ok(Some(run))

@@ -14,7 +14,8 @@ mod search;
 pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster, with_default_fixes};
-pub use search::{Fuzzer, Shrinking, heavy_load};
+pub use search::{Fuzzer, heavy_load};
 
 pub use crate::execution::fuzz_results::{ClassicResult, Example, FuzzFindings};
+pub use crate::execution::plan::Shrinking;
 pub use crate::execution::run::length::shorten;

@@ -16,13 +16,13 @@ use isrlab_sim::event::{AbstractState, Condition};
 use itertools::Itertools;
 
 use super::campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign, check, generator};
-use crate::execution::folder::CommandKind;
 use crate::execution::fuzz_results::FuzzFindings;
 use crate::execution::parts::{Part, SAVE_INTERVAL};
-use crate::execution::plan::RUNS_MAX;
+use crate::execution::plan::{RUNS_MAX, Shrinking};
+use crate::execution::results::CellTotals;
 use crate::search::replaced::{untested_expectations, untested_invariants};
 use crate::{
-    CellResult, CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Observation, Parts, Plan,
+    CheckId, CheckKind, CheckTotal, Control, Fact, Finished, Mode, Observation, Parts, Plan,
     PlanResults, RunError, Stop, options,
 };
 
@@ -78,39 +78,24 @@ pub fn heavy_load(plan: &Plan) -> Option<String> {
     })
 }
 
-/// Whether a search shrinks its examples.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shrinking {
-    /// Examples are saved as they were found, and also shrunk.
-    On,
-    /// `--no-shrink`: examples are saved only as they were found.
-    Off,
-}
-
-/// A plan whose seeds draw random scenarios, with the options that only `isrlab fuzz` has.
+/// A plan whose seeds draw random scenarios.
 #[derive(Clone, Debug)]
 pub struct Fuzzer {
     /// With a budget, its seeds are only an upper limit.
     pub plan: Plan,
     /// The wall time after which no new seed starts, and the classic sequences stop.
     pub budget: Option<Duration>,
-    /// Whether the examples are shrunk.
-    pub shrinking: Shrinking,
 }
 
 impl Fuzzer {
     /// Turns a replay into a search. A budget replaces its number of seeds.
     pub fn new(mut plan: Plan, budget: Option<Duration>, shrinking: Shrinking) -> Self {
-        plan.kind = CommandKind::Fuzz;
+        plan.mode = Mode::Fuzz(shrinking);
         if budget.is_some() {
             let seeds_left = (u64::MAX - plan.seeds.first).saturating_add(1);
             plan.seeds.count = seeds_left.min((RUNS_MAX / plan.profiles.len()) as u64);
         }
-        Fuzzer {
-            plan,
-            budget,
-            shrinking,
-        }
+        Fuzzer { plan, budget }
     }
 
     /// Returns the `isrlab fuzz` that repeats the search.
@@ -123,10 +108,12 @@ impl Fuzzer {
                 None => options("--seeds", [plan.seeds.count]),
             },
             plan.gate_options(),
-            match self.shrinking {
-                Shrinking::On => String::new(),
-                Shrinking::Off => " --no-shrink".to_owned(),
-            },
+            if plan.skips_shrinking() {
+                " --no-shrink"
+            } else {
+                ""
+            }
+            .to_owned(),
         ]);
 
         if plan.profiles.iter().cloned().eq(Profile::all()) {
@@ -152,7 +139,10 @@ impl Fuzzer {
     ///
     /// # Errors
     /// If a scenario cannot be drawn, or a part cannot be read or saved.
-    pub fn run(&self, parts: &Parts<'_, Campaign>) -> Result<PlanResults, RunError> {
+    pub fn run(
+        &self,
+        parts: &Parts<'_, Campaign>,
+    ) -> Result<(PlanResults, FuzzFindings), RunError> {
         let plan = &self.plan;
         let started = Instant::now();
         // The parts are numbered by profile first: all campaigns of cell 0, then those of cell 1, and so on.
@@ -195,7 +185,7 @@ impl Fuzzer {
                 // The results are those of a search with this number of seeds.
                 let mut plan = plan.clone();
                 plan.seeds.count = (index * CAMPAIGN_SEEDS + seeds) as u64;
-                return Fuzzer::new(plan, None, self.shrinking).results(parts);
+                return Fuzzer { plan, budget: None }.results(parts);
             }
         }
         self.results(parts)
@@ -255,7 +245,10 @@ impl Fuzzer {
     ///
     /// # Errors
     /// If a part cannot be read.
-    pub fn results(&self, parts: &Parts<'_, Campaign>) -> Result<PlanResults, RunError> {
+    pub fn results(
+        &self,
+        parts: &Parts<'_, Campaign>,
+    ) -> Result<(PlanResults, FuzzFindings), RunError> {
         self.results_after(Stop::Interrupt, parts)
     }
 
@@ -264,7 +257,7 @@ impl Fuzzer {
         &self,
         stop: Stop,
         parts: &Parts<'_, Campaign>,
-    ) -> Result<PlanResults, RunError> {
+    ) -> Result<(PlanResults, FuzzFindings), RunError> {
         let campaigns = (0..parts.count()).map(|number| {
             let (cell, _) = parts.plan.run(parts.runs(number).start);
             Ok((cell, parts.load(number)?.finished))
@@ -277,9 +270,9 @@ impl Fuzzer {
         &self,
         campaigns: impl Iterator<Item = Result<(usize, Campaign), RunError>>,
         stop: Stop,
-    ) -> Result<PlanResults, RunError> {
+    ) -> Result<(PlanResults, FuzzFindings), RunError> {
         let plan = &self.plan;
-        let mut cells = vec![(CellResult::default(), Vec::new()); plan.cells()];
+        let mut cells = vec![CellTotals::default(); plan.cells()];
         let mut examples = Vec::new();
         let mut states = BTreeSet::new();
         let mut classics = Vec::new();
@@ -288,7 +281,10 @@ impl Fuzzer {
 
         for campaign in campaigns {
             let (number, campaign) = campaign?;
-            let (cell, totals) = &mut cells[number];
+            let CellTotals {
+                result: cell,
+                checks: totals,
+            } = &mut cells[number];
             cell.cell = number;
             cell.runs += campaign.runs as u64;
             cell.runs_failed += campaign.runs_failed;
@@ -303,7 +299,11 @@ impl Fuzzer {
         }
 
         let mut results = PlanResults::new(plan, self.command(), stop);
-        for (mut cell, mut totals) in cells {
+        for mut sums in cells {
+            let CellTotals {
+                result: cell,
+                checks: totals,
+            } = &mut sums;
             // Unlike `max_by_key`, this returns the first of equal totals.
             let worst = totals
                 .iter()
@@ -312,17 +312,17 @@ impl Fuzzer {
                 .and_then(|total| total.seed)
                 .unwrap_or(plan.seeds.first);
             if cell.runs > 0 {
-                let gaps = gaps(plan, cell.cell, &totals).into_iter();
+                let gaps = gaps(plan, cell.cell, totals).into_iter();
                 let gaps = gaps.map(|gap| CheckTotal::new(gap, &plan.policy()));
-                CheckTotal::add_all_to(gaps.collect(), &mut totals, |_| false);
+                CheckTotal::add_all_to(gaps.collect(), totals, |_| false);
             }
-            results.add_cell(cell, totals);
+            results.add_cell(sums);
         }
 
         let never_reached = Condition::ALL
             .iter()
             .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
-        results.search = Some(FuzzFindings {
+        let findings = FuzzFindings {
             runs_with_findings,
             classics,
             events,
@@ -330,11 +330,11 @@ impl Fuzzer {
             conditions_never_reached: never_reached.map(|condition| condition.name()).collect(),
             examples,
             has_budget_left: self.budget.is_some(),
-        });
+        };
 
         let untested = untested_expectations(&results);
         let planned_runs = self.budget.is_none().then(|| plan.runs());
-        Ok(results.finish(planned_runs, untested))
+        Ok((results.finish(planned_runs, untested), findings))
     }
 }
 

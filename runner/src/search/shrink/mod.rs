@@ -18,10 +18,9 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::FaultKind;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
-use isrlab_sim::event::NoObserver;
 use isrlab_sim::spec::invariant::InvariantSpec;
 use oracle::Oracle;
-pub use oracle::{checks, observe};
+pub use oracle::checks;
 use search::{SeedsRequired, ShrinkState};
 use serde::Serialize;
 
@@ -256,7 +255,7 @@ fn prepare(
         }
 
         // Another operand of `&&` would be another failure.
-        let (_, summary) = observe(scenario, profile, &mut NoObserver)?;
+        let (_, summary) = oracle::observe(scenario, profile)?;
         let clause = expectation.failed_clause(&summary);
         file.expectations.push(Expect {
             under: Vec::new(),

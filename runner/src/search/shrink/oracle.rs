@@ -11,12 +11,11 @@ use isrlab_protocol::Profile;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{FaultKind, Node};
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::event::{Cause, NoObserver, Observer};
+use isrlab_sim::event::{Cause, NoObserver};
 use isrlab_sim::summary::RunSummary;
 
 use super::{RUNS_MAX, Size};
-use crate::execution::panic::{Panic, catch_panic};
-use crate::{Cell, Check, CheckKind, Control, Finding, PlanProgress, RunError, Sampling};
+use crate::{Check, CheckKind, Control, Finding, PlanProgress, Repeat, RunError};
 
 /// Assignments do not shrink below this length, because a failure with one replica would surprise nobody.
 const REPLICAS_MIN: u32 = 2;
@@ -64,7 +63,7 @@ impl<'a> Oracle<'a> {
         finding: &'a Finding,
         control: Control<'a>,
     ) -> Result<Self, RunError> {
-        let (checks, summary) = observe(original, profile, &mut NoObserver)?;
+        let (checks, summary) = observe(original, profile)?;
         let findings = Finding::all_in(&checks);
         if !findings.contains(finding) {
             return Err(RunError::refused(format!(
@@ -197,7 +196,7 @@ impl<'a> Oracle<'a> {
             virtual_ns_done: virtual_ns,
         });
 
-        run(scenario, self.profile, seed, &mut NoObserver, self.control).ok()
+        run(scenario, self.profile, seed, self.control).ok()
     }
 }
 
@@ -255,26 +254,16 @@ fn fewest_replicas(scenario: &Scenario) -> usize {
 /// # Errors
 /// If the scenario is invalid under the profile, if it overloads the simulator, or if the simulator panics.
 pub fn checks(scenario: &Scenario, profile: &Profile) -> Result<Vec<Check>, RunError> {
-    let (checks, _) = observe(scenario, profile, &mut NoObserver)?;
+    let (checks, _) = observe(scenario, profile)?;
     Ok(checks)
 }
 
-/// Like [`checks`], with an observer. It also returns the summary of the run.
-///
-/// # Errors
-/// As for [`checks`].
-pub fn observe(
+/// Like [`checks`], with the summary of the run.
+pub(super) fn observe(
     scenario: &Scenario,
     profile: &Profile,
-    observer: &mut dyn Observer,
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
-    run(
-        scenario,
-        profile,
-        scenario.seed(),
-        observer,
-        Control::default(),
-    )
+    run(scenario, profile, scenario.seed(), Control::default())
 }
 
 /// Like [`checks`], with the size of the scenario.
@@ -282,7 +271,7 @@ pub(crate) fn measure(
     scenario: &Scenario,
     profile: &Profile,
 ) -> Result<(Vec<Check>, Size), RunError> {
-    let (checks, summary) = observe(scenario, profile, &mut NoObserver)?;
+    let (checks, summary) = observe(scenario, profile)?;
     Ok((checks, size(scenario, profile, &summary)?))
 }
 
@@ -311,26 +300,15 @@ fn size(scenario: &Scenario, profile: &Profile, summary: &RunSummary) -> Result<
     })
 }
 
-/// Runs a scenario. An interrupt or a panic becomes an error.
+/// Runs a scenario with a seed. An interrupt or a panic becomes an error.
 fn run(
     scenario: &Scenario,
     profile: &Profile,
     seed: u64,
-    observer: &mut dyn Observer,
     control: Control<'_>,
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
-    // The run belongs to no plan, so the number of its cell is not used.
-    let cell = Cell::new(0, scenario.clone(), profile)?;
-    let mut keep_going = |_| !control.is_stopped();
-    let simulate = || crate::run(&cell, seed, Sampling::ForChecks, observer, &mut keep_going);
-
-    match catch_panic(simulate) {
-        Ok(Ok(Some(run))) => Ok((run.record.checks, run.summary)),
-        Ok(Ok(None)) => Err(RunError::Interrupted),
-        Ok(Err(reason)) => Err(RunError::refused(format!(
-            "the scenario under {} cannot be run: {reason}",
-            profile.name()
-        ))),
-        Err(Panic { location, message }) => Err(RunError::Panicked { location, message }),
-    }
+    let mut repeat = Repeat::of_scenario(scenario, profile)?;
+    repeat.seed = seed;
+    let run = repeat.run_guarded(&mut NoObserver, control)?;
+    Ok((run.record.checks, run.summary))
 }

@@ -20,8 +20,8 @@ use passing::Walk;
 
 pub use crate::execution::thresholds::{Answer, Direction, Tally, Threshold};
 use crate::{
-    Check, CheckTotal, Excuse, Fact, Find, Observation, Observed, Outcome, Plan, PlanResults,
-    Rounds, RunError, RunRecord, Seeds,
+    Budget, Check, CheckTotal, Excuse, Fact, Find, Observation, Observed, Outcome, Plan,
+    PlanResults, Records, Rounds, RunError, RunRecord, Seeds, Strategy,
 };
 
 /// The progress assumes that a search takes this many runs, or else [`LATER_RUNS_MIN`] more.
@@ -141,15 +141,54 @@ impl Trial {
     }
 }
 
-/// Does the runs of a plan that [has a key to find](Plan::with_find). Returns a result for each search.
-///
-/// # Errors
-/// As for [`Rounds::run`].
-///
-/// # Panics
-/// If the plan has no such key.
-pub fn search(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<Vec<Threshold>, RunError> {
-    let find = plan.find.as_deref().expect("the plan has a key to find");
+/// The strategy of a plan that [has a key to find](Plan::with_find). It finds a result for each search, in the order
+/// of their cells.
+#[derive(Default)]
+pub struct FindThresholds(Vec<Threshold>);
+
+impl Strategy for FindThresholds {
+    type Findings = Vec<Threshold>;
+
+    fn run(&mut self, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+        self.0 = search(rounds.plan(), rounds)?;
+        Ok(())
+    }
+
+    fn add_up(
+        self,
+        plan: &Plan,
+        records: Records<'_>,
+    ) -> Result<(PlanResults, Vec<Threshold>), RunError> {
+        let mut results = PlanResults::of(plan, records)?;
+        let policy = plan.policy();
+        for threshold in &self.0 {
+            let mut settings = plan.settings(threshold.cell);
+            let searched = plan.axes.last().map(|axis| format!("{}=", axis.key()));
+            settings.retain(|setting| !searched.iter().any(|key| setting.starts_with(key)));
+
+            for observation in observations(plan, threshold, results.is_complete()) {
+                results.checks.push(CheckTotal {
+                    profile: plan.profile(threshold.cell).name().to_owned(),
+                    settings: settings.join(", "),
+                    ..CheckTotal::new(observation, &policy)
+                });
+            }
+        }
+        Ok((results, self.0))
+    }
+
+    /// Explains nothing, because the search provokes its failures.
+    fn explain(
+        _: &mut PlanResults,
+        _: &Vec<Threshold>,
+        _: &mut Budget<'_>,
+    ) -> Result<(), RunError> {
+        Ok(())
+    }
+}
+
+fn search(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<Vec<Threshold>, RunError> {
+    let find = plan.find().expect("the plan has a key to find");
     let range = &find.range;
     let positions = range.numbers().map(|number| range.position(number));
     let positions = positions.collect_vec();
@@ -204,31 +243,9 @@ pub fn search(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<Vec<Threshold>, Ru
     }
 }
 
-impl PlanResults {
-    /// Stores the results of [`search`], and adds their checks.
-    pub fn add_thresholds(&mut self, thresholds: Vec<Threshold>) {
-        let plan = &self.plan;
-        let policy = plan.policy();
-        for threshold in &thresholds {
-            let mut settings = plan.settings(threshold.cell);
-            let searched = plan.axes.last().map(|axis| format!("{}=", axis.key()));
-            settings.retain(|setting| !searched.iter().any(|key| setting.starts_with(key)));
-
-            for observation in observations(plan, threshold, self.is_complete()) {
-                self.checks.push(CheckTotal {
-                    profile: plan.profile(threshold.cell).name().to_owned(),
-                    settings: settings.join(", "),
-                    ..CheckTotal::new(observation, &policy)
-                });
-            }
-        }
-        self.thresholds = thresholds;
-    }
-}
-
 /// Observes whether a search has an answer, and what limits it.
 fn observations(plan: &Plan, threshold: &Threshold, is_complete: bool) -> Vec<Observation> {
-    let (Some(find), Some(answer)) = (&plan.find, threshold.answer) else {
+    let (Some(find), Some(answer)) = (plan.find(), threshold.answer) else {
         return Vec::new();
     };
     let axis = &find.range.axis;

@@ -13,10 +13,11 @@ use isrlab_sim::event::Cause;
 use itertools::{Itertools, chain, iproduct};
 
 use super::replaced::{as_written, untested_expectations, untested_invariants};
+use crate::execution::results::CellTotals;
 use crate::execution::unused;
 use crate::{
-    CellResult, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
-    PlanResults, RankedRun, Ranking, Rounds, RunError, RunRecord, Stop, Void,
+    Budget, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
+    PlanResults, RankedRun, Ranking, Records, Rounds, RunError, RunRecord, Stop, Strategy, Void,
 };
 
 pub use crate::faults::{Case, Cases, Kind, Pair, Role, SLOW_DISK_EXTRA, Timing};
@@ -34,11 +35,34 @@ pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
     plan.check_with(control, |cell| plan.cases(cell).map(drop))
 }
 
-/// Does the missing runs of all rounds, until an interrupt.
-///
-/// # Errors
-/// As for [`Rounds::run`].
-pub fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+/// The strategy of `isrlab worst`. It ranks the runs, and leaves the [rows](Ranking::select_rows) to the caller.
+pub struct WorstFaults;
+
+impl Strategy for WorstFaults {
+    type Findings = Ranking;
+
+    fn run(&mut self, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+        run(rounds.plan(), rounds)
+    }
+
+    fn restate(plan: &Plan, record: RunRecord) -> RunRecord {
+        judged(plan, record)
+    }
+
+    fn add_up(self, plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), RunError> {
+        add_up(plan, records)
+    }
+
+    fn explain(
+        results: &mut PlanResults,
+        ranking: &Ranking,
+        budget: &mut Budget<'_>,
+    ) -> Result<(), RunError> {
+        results.explain_worst_faults(ranking, budget)
+    }
+}
+
+fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
     let mut singles = Vec::new();
     let mut pairs = Vec::new();
     for combination in plan.distinct_combinations() {
@@ -170,7 +194,7 @@ impl Alone {
 }
 
 /// States which checks of a record are void in `isrlab worst`, and names them as the user's scenario does.
-pub fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
+fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
     let has_unavoidable_loss = record.checks.iter().any(Check::is_unavoidable);
     let has_violation = record
         .checks
@@ -197,74 +221,60 @@ pub fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
     }
 }
 
-/// The sums of one combination so far.
-#[derive(Default)]
-struct Sums {
-    result: CellResult,
-    totals: Vec<CheckTotal>,
-}
+/// Adds up and ranks the [`judged`] records.
+fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), RunError> {
+    let mut results = PlanResults::new(plan, plan.command_line(), Stop::Interrupt);
+    let mut ranking = Ranking::default();
+    let mut sums: BTreeMap<usize, CellTotals> = BTreeMap::new();
+    let mut alone = Alone::default();
 
-impl PlanResults {
-    /// Adds up and ranks the [`judged`] records of `isrlab worst`, which must be in the order of the plan.
-    ///
-    /// # Errors
-    /// The first error among `records`.
-    pub fn of_worst(
-        plan: &Plan,
-        records: impl IntoIterator<Item = Result<RunRecord, RunError>>,
-    ) -> Result<Self, RunError> {
-        let mut results = PlanResults::new(plan, plan.worst_command(), Stop::Interrupt);
-        let mut ranking = Ranking::default();
-        let mut sums: BTreeMap<usize, Sums> = BTreeMap::new();
-        let mut alone = Alone::default();
-
-        for record in records {
-            let mut record = record?;
-            let combination = plan.combination_of(record.cell);
-            // The single faults of a combination have lower numbers than its pairs.
-            let mut run = RankedRun::of(&record);
-            run.adds_harm = alone.is_exceeded_by(plan, &run);
-            if plan.case(record.cell).pair.is_none() {
-                alone.add(&run);
-            }
-            ranking.runs.entry(combination).or_default().push(run);
-
-            let Sums { result, totals } = sums.entry(combination).or_default();
-            result.add(&record, plan);
-            result.cell = combination;
-            results.not_validated.append(&mut record.not_validated);
-            let of_run = record.checks.into_iter().map(|check| CheckTotal {
-                cell: Some(record.cell),
-                ..CheckTotal::of_searched_run(check, record.seed)
-            });
-            CheckTotal::add_all_to(of_run.collect(), totals, |check| {
-                needs_each_fault(check, plan)
-            });
+    for record in records {
+        let mut record = record?;
+        let combination = plan.combination_of(record.cell);
+        // The single faults of a combination have lower numbers than its pairs.
+        let mut run = RankedRun::of(&record);
+        run.adds_harm = alone.is_exceeded_by(plan, &run);
+        if plan.case(record.cell).pair.is_none() {
+            alone.add(&run);
         }
+        ranking.runs.entry(combination).or_default().push(run);
 
-        for (combination, Sums { result, mut totals }) in sums {
-            for total in totals
-                .iter_mut()
-                .filter(|total| total.outcome.needs_attention())
-            {
-                total.fault = total
-                    .cell
-                    .map(|cell| plan.case(cell).name())
-                    .unwrap_or_default();
-            }
-            let gaps = gaps(plan, combination, &*plan.cases(combination)?, &totals);
-            let policy = plan.policy();
-            totals.extend(gaps.into_iter().map(|gap| CheckTotal::new(gap, &policy)));
-            results.add_cell(result, totals);
-        }
-        for runs in ranking.runs.values_mut() {
-            runs.sort_by(RankedRun::by_rank);
-        }
-        results.ranking = Some(ranking);
-
-        let untested = untested_expectations(&results);
-        Ok(results.finish(Some(plan.runs()), untested))
+        let CellTotals { result, checks } = sums.entry(combination).or_default();
+        result.add(&record, plan);
+        result.cell = combination;
+        results.not_validated.append(&mut record.not_validated);
+        let of_run = record.checks.into_iter().map(|check| CheckTotal {
+            cell: Some(record.cell),
+            ..CheckTotal::of_searched_run(check, record.seed)
+        });
+        CheckTotal::add_all_to(of_run.collect(), checks, |check| {
+            needs_each_fault(check, plan)
+        });
     }
+
+    for (combination, mut sums) in sums {
+        for total in sums
+            .checks
+            .iter_mut()
+            .filter(|total| total.outcome.needs_attention())
+        {
+            total.fault = total
+                .cell
+                .map(|cell| plan.case(cell).name())
+                .unwrap_or_default();
+        }
+        let gaps = gaps(plan, combination, &*plan.cases(combination)?, &sums.checks);
+        let policy = plan.policy();
+        sums.checks
+            .extend(gaps.into_iter().map(|gap| CheckTotal::new(gap, &policy)));
+        results.add_cell(sums);
+    }
+    for runs in ranking.runs.values_mut() {
+        runs.sort_by(RankedRun::by_rank);
+    }
+
+    let untested = untested_expectations(&results);
+    Ok((results.finish(Some(plan.runs()), untested), ranking))
 }
 
 /// Whether the worst outcome of a check counts, even if that is a missing test. Otherwise one run that tests it is enough.

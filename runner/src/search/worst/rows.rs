@@ -319,7 +319,7 @@ fn has_room(plan: &Plan, rows: &[RankingRow], run: &RankedRun) -> bool {
     let own @ (is_unpromised, is_wide) = class(plan, run);
     let limits = if is_unpromised {
         UNPROMISED_ROWS_MAX
-    } else if plan.faults.iter().any(|faults| faults.faults_max > 1) {
+    } else if plan.faults_max() > Some(1) {
         ROWS_WITH_PAIRS_MAX
     } else {
         ROWS_MAX
