@@ -54,11 +54,16 @@ impl Cluster {
     }
 
     /// Schedules an event after `interval`, or earlier so that one falls on the end of the load.
+    ///
+    /// A reader that is stuck can keep a run settling for an hour, so the intervals then grow with that time.
     fn repeat(&mut self, event: Scheduled, interval: SimDuration) {
         let now = self.now();
         let end = self.spec.lag.last_sample;
-        let next = now + interval;
-        let at = if now < end { end.min(next) } else { next };
+        let at = if now < end {
+            end.min(now + interval)
+        } else {
+            now + interval.max((now - end) / 4)
+        };
         self.environment.scheduler.schedule(at, event);
     }
 

@@ -217,11 +217,13 @@ fn an_unclean_election_destroys_stored_records() {
 
 #[test]
 fn a_reported_lag_and_a_full_network_can_still_rise() {
-    for file in ["rising-reported-lag", "full-network"] {
-        replay(file, "").code(3).out_has("(the run ended first)");
+    replay("rising-reported-lag", "")
+        .code(3)
+        .out_has("(the run ended first)");
+    // These times pass their limits while the run settles.
+    for file in ["unreported-lag", "full-network"] {
+        replay(file, "").code(1).out_has("when the load ended)");
     }
-    // This time passes its limit while the run settles.
-    replay("unreported-lag", "").code(1);
 }
 
 #[test]
