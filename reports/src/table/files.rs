@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufReader, Seek, Write};
+use std::io::{self, BufRead, BufReader, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::folder::{AtomicFile, Folder, checksum, open_member};
@@ -385,7 +385,7 @@ impl<'a> RunTables<'a> {
             Some(file) => file,
             None => self.undecided.insert(tempfile::tempfile()?),
         };
-        file.write_all(&serde_json::to_vec(record)?)
+        file.write_all((record.to_json() + "\n").as_bytes())
     }
 
     fn write_undecided(&mut self) -> Result<(), RunError> {
@@ -394,9 +394,9 @@ impl<'a> RunTables<'a> {
         };
         file.rewind().map_err(temporary_file_error)?;
 
-        for record in serde_json::Deserializer::from_reader(BufReader::new(file)).into_iter() {
-            let record = record.map_err(|error| temporary_file_error(error.into()))?;
-            self.write_summary_row(&record)?;
+        for line in BufReader::new(file).lines() {
+            let record = line.and_then(|line| RunRecord::from_json(&line));
+            self.write_summary_row(&record.map_err(temporary_file_error)?)?;
         }
         Ok(())
     }

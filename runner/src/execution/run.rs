@@ -237,6 +237,19 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    /// Returns one line of JSON. Other crates use this instead of serde, so that its code is compiled only once.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a record is plain data")
+    }
+
+    /// Reads the result of [`Self::to_json`].
+    ///
+    /// # Errors
+    /// If the text is damaged.
+    pub fn from_json(json: &str) -> std::io::Result<Self> {
+        Ok(serde_json::from_str(json)?)
+    }
+
     /// Returns the exact value of a metric; `None` if it has none.
     pub fn metric(&self, id: MetricId) -> Option<MetricValue> {
         // `METRICS` is in the order of `MetricId`.
