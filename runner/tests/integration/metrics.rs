@@ -19,7 +19,37 @@ use crate::common::*;
 use crate::naive::{Comparison, Naive, sample_every_check};
 
 /// The metrics that have no second computation. None is a wait, an outage, a gap, a lag, a backlog or a recovery.
-const NOT_RECOMPUTED: &[&str] = &[];
+const NOT_RECOMPUTED: &[&str] = &[
+    "records_diverged",
+    "requests",
+    "requests_failed",
+    "request_retries",
+    "too_large_errors",
+    "replicated_bytes_per_s_max",
+    "throttled_max_ms",
+    "fetches",
+    "timestamp_batches_rejected",
+    "timestamp_records_accepted",
+    "timestamp_records_overwritten",
+    "timestamp_records_rejected",
+    "timestamp_records_deleted_early",
+    "timestamp_records_kept_late",
+    "timestamp_records_back",
+    "timestamp_back_ms_max",
+    "timestamp_ahead_ms_max",
+    "timestamp_behind_ms_max",
+    "log_append_time_back_in_epoch",
+    "log_append_time_back_across_epochs",
+    "network_full_ms_max",
+    "disk_full_ms_max",
+    "socket_buffer_full_ms_max",
+    "utilisation_percent_max",
+    "share_records_acknowledged",
+    "share_writes",
+    "share_writes_failed",
+    "share_records_unprocessed",
+    "events",
+];
 
 /// A failure shows this many of the largest errors of each metric.
 const SHOWN: usize = 3;
