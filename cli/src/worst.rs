@@ -73,9 +73,8 @@ pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<Exi
             let table = table_in(folder, |folder| {
                 WorstTable::create(folder, Identity::by_cell(plan))
             });
-            let (results, mut ranking) = driver.run(plan, WorstFaults, table)?;
-            ranking.select_rows(plan, &mut |run| find_reason(plan, run, driver.control))?;
-            Ok((results, ranking))
+            let find_reason = &mut |run: &_| find_reason(plan, run, driver.control);
+            driver.run(plan, WorstFaults { find_reason }, table)
         },
     )
 }

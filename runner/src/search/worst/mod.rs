@@ -17,7 +17,8 @@ use crate::execution::results::CellTotals;
 use crate::execution::unused;
 use crate::{
     Budget, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
-    PlanResults, RankedRun, Ranking, Records, Rounds, RunError, RunRecord, Stop, Strategy, Void,
+    PlanResults, RankedRun, Ranking, Reason, Records, Rounds, RunError, RunRecord, Stop, Strategy,
+    Void,
 };
 
 pub use crate::faults::{Case, Cases, Kind, Pair, Role, SLOW_DISK_EXTRA, Timing};
@@ -35,10 +36,13 @@ pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
     plan.check_with(control, |cell| plan.cases(cell).map(drop))
 }
 
-/// The strategy of `isrlab worst`. It ranks the runs, and leaves the [rows](Ranking::select_rows) to the caller.
-pub struct WorstFaults;
+/// The strategy of `isrlab worst`. It ranks the runs, and selects the rows of the table.
+pub struct WorstFaults<'a> {
+    /// Returns the reason for the longest outage of a run.
+    pub find_reason: &'a mut dyn FnMut(&RankedRun) -> Result<Reason, RunError>,
+}
 
-impl Strategy for WorstFaults {
+impl Strategy for WorstFaults<'_> {
     type Findings = Ranking;
 
     fn run(&mut self, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
@@ -50,7 +54,9 @@ impl Strategy for WorstFaults {
     }
 
     fn add_up(self, plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), RunError> {
-        add_up(plan, records)
+        let (results, mut ranking) = add_up(plan, records)?;
+        ranking.select_rows(plan, self.find_reason)?;
+        Ok((results, ranking))
     }
 
     fn explain(
