@@ -148,13 +148,17 @@ fn records_that_outlast_the_limit_cut_a_run_short() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn a_limit_that_a_longer_run_breaks_does_not_pass() {
+    // This one breaks already while the run settles.
+    cases::run("replay pause-at-end.toml --seed 2")
+        .code(1)
+        .out_has("the fault \"f\" ends at 65.00 s");
+
     for (file, reason, longer) in [
         (
             "dead-follower-gauge",
             "under_replicated_clock_ms was still rising",
             "90s",
         ),
-        ("pause-at-end", "the fault \"f\" ends at 65.00 s", "70s"),
         ("late-until-end", "an outage of t-0 did not end", "90s"),
         (
             "slow-consumer",
