@@ -31,7 +31,6 @@ use serde::{Deserialize, Serialize};
 pub use self::command::{options, quoted};
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
-pub use self::mode::{Mode, Shrinking};
 pub(crate) use self::size::RUNS_MAX;
 pub use self::worst::FaultDimension;
 use crate::execution::command_kind::CommandKind;
@@ -72,6 +71,34 @@ pub struct Plan {
     pub strict: bool,
     /// `--require` and `--allow`, without the names that the scenario allows.
     pub gate: Gate,
+}
+
+/// The purpose of a [`Plan`].
+#[derive(Clone, Debug)]
+pub enum Mode {
+    /// A replay of the plan's seeds.
+    Replay,
+    /// A replay that judges these seeds, until one fails. The plan has only the seed that is shown.
+    FurtherSeeds(Seeds),
+    /// A run for each combination of the varied values.
+    Sweep,
+    /// A search for a threshold. It chooses the values of the last axis, and the number of seeds.
+    Find(Arc<Find>),
+    /// A search for the worst of these faults, which replace those of the scenario.
+    Worst(FaultDimension),
+    /// A search whose seeds draw random scenarios.
+    Fuzz(Shrinking),
+    /// Runs on real brokers.
+    Reproduce,
+}
+
+/// Whether a search shrinks its examples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shrinking {
+    /// Examples are saved as they were found, and also shrunk.
+    On,
+    /// `--no-shrink`: examples are saved only as they were found.
+    Off,
 }
 
 /// Consecutive seeds.

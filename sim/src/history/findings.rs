@@ -4,6 +4,7 @@
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::{
     Health, LatencyDistribution, LatencyQuantiles, MirrorCounts, Outages, Overview,
@@ -32,7 +33,7 @@ pub struct Findings {
     /// What consumers read, read again or missed.
     pub reads: ReadCounts,
     /// The periods in which a consumer got no records.
-    pub consumer_gaps: super::ConsumerGaps,
+    pub consumer_gaps: ConsumerGaps,
     /// What mirrors duplicated or skipped.
     pub mirrors: MirrorCounts,
     /// The result of each property that was checked.
@@ -483,5 +484,31 @@ impl Findings {
             }
         }
         self.violations = merged;
+    }
+}
+
+/// The gaps of all consumers of applications.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConsumerGaps {
+    /// The length of the longest gap.
+    pub longest: SimDuration,
+    /// Whether a gap has exceeded [`Self::LONG`], and has not ended.
+    pub is_open: bool,
+    /// The first 1,000 gaps above [`Self::LONG`].
+    pub listed: Vec<(PartitionIndex, Range<SimTime>)>,
+}
+
+impl ConsumerGaps {
+    /// Reports mention a consumer that gets no records for longer than this.
+    pub const LONG: SimDuration = SimDuration::from_secs(2);
+    /// Bounds the memory of `listed`.
+    const LISTED_MAX: usize = 1_000;
+
+    pub(super) fn add(&mut self, partition: PartitionIndex, time: Range<SimTime>) {
+        let length = time.end - time.start;
+        self.longest = self.longest.max(length);
+        if length > Self::LONG && self.listed.len() < Self::LISTED_MAX {
+            self.listed.push((partition, time));
+        }
     }
 }

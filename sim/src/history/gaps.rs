@@ -9,36 +9,10 @@
 
 use std::ops::Range;
 
-use super::CheckerConfig;
 use super::records::PartitionHistory;
+use super::{CheckerConfig, ConsumerGaps};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
-
-/// The gaps of all consumers of applications.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ConsumerGaps {
-    /// The length of the longest gap.
-    pub longest: SimDuration,
-    /// Whether a gap has exceeded [`Self::LONG`], and has not ended.
-    pub is_open: bool,
-    /// The first 1,000 gaps above [`Self::LONG`].
-    pub listed: Vec<(PartitionIndex, Range<SimTime>)>,
-}
-
-impl ConsumerGaps {
-    /// Reports mention a consumer that gets no records for longer than this.
-    pub const LONG: SimDuration = SimDuration::from_secs(2);
-    /// Bounds the memory of `listed`.
-    const LISTED_MAX: usize = 1_000;
-
-    fn add(&mut self, partition: PartitionIndex, time: Range<SimTime>) {
-        let length = time.end - time.start;
-        self.longest = self.longest.max(length);
-        if length > Self::LONG && self.listed.len() < Self::LISTED_MAX {
-            self.listed.push((partition, time));
-        }
-    }
-}
 
 /// The current gap of one consumer in one partition.
 #[derive(Clone, Debug)]

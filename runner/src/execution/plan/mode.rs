@@ -1,37 +1,7 @@
-//! What a plan is for, with the options that only this purpose has.
+//! Reads the [`Mode`] of a plan.
 
-use std::sync::Arc;
-
-use super::{FaultDimension, Find, Plan, Seeds};
+use super::{Find, Mode, Plan, Seeds, Shrinking};
 use crate::execution::command_kind::CommandKind;
-
-/// The purpose of a [`Plan`].
-#[derive(Clone, Debug)]
-pub enum Mode {
-    /// A replay of the plan's seeds.
-    Replay,
-    /// A replay that judges these seeds, until one fails. The plan has only the seed that is shown.
-    FurtherSeeds(Seeds),
-    /// A run for each combination of the varied values.
-    Sweep,
-    /// A search for a threshold. It chooses the values of the last axis, and the number of seeds.
-    Find(Arc<Find>),
-    /// A search for the worst of these faults, which replace those of the scenario.
-    Worst(FaultDimension),
-    /// A search whose seeds draw random scenarios.
-    Fuzz(Shrinking),
-    /// Runs on real brokers.
-    Reproduce,
-}
-
-/// Whether a search shrinks its examples.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shrinking {
-    /// Examples are saved as they were found, and also shrunk.
-    On,
-    /// `--no-shrink`: examples are saved only as they were found.
-    Off,
-}
 
 impl Plan {
     /// Returns the command that files and documents name.
