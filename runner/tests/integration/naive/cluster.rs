@@ -198,7 +198,7 @@ pub(super) struct Cluster {
     pub partitions: Vec<Partition>,
     pub paused: BTreeSet<i32>,
     pub stopped: BTreeSet<i32>,
-    /// No event shows the retention of a follower. This is set if a leader turns out to have deleted records then.
+    /// No event shows the retention of a follower. This is set if a leader turns out to have another log start offset.
     pub has_missed_retention: bool,
     changed: BTreeSet<PartitionIndex>,
 }
@@ -380,7 +380,11 @@ impl Cluster {
             let replica = &self[result.partition].replicas[broker];
             let start = result.log_start_offset.min(replica.high_watermark);
             let is_sender = node == message.from;
-            if start > replica.log_start && is_sender == replica.has_role {
+            // A follower can also have ignored a response.
+            let starts_earlier = (1..replica.log_start).contains(&result.log_start_offset);
+            if is_sender && replica.has_role && starts_earlier {
+                self.has_missed_retention = true;
+            } else if start > replica.log_start && is_sender == replica.has_role {
                 self.has_missed_retention |= *broker == self[result.partition].latest;
                 self.change(result.partition).replica(*broker).log_start = start;
             }

@@ -130,9 +130,10 @@ impl Consumer {
         {
             gone.push(since);
         }
-        while let Some((_, since)) = progress
-            .unread
-            .pop_back_if(|(offsets, _)| offsets.start >= unread.end)
+        while progress.unread.len() > 1
+            && let Some((_, since)) = progress
+                .unread
+                .pop_back_if(|(offsets, _)| offsets.start >= unread.end)
         {
             gone.push(since);
         }

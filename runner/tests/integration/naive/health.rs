@@ -5,7 +5,9 @@ use std::ops::Range;
 
 use isrlab_protocol::{Acks, LeaderSettings};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::event::{BrokerChangeKind, Change, Event, Evidence, PartitionIndex, RecordEvent};
+use isrlab_sim::event::{
+    BrokerChangeKind, Change, Event, Evidence, PartitionIndex, RecordEvent, Unavailability,
+};
 use isrlab_sim::spec::{ClusterSpec, FaultEffect, OperatorCommand, Wait};
 use isrlab_sim::summary::MetricId::*;
 
@@ -55,6 +57,8 @@ pub(super) struct Health {
     began: BTreeMap<usize, SimTime>,
     /// By broker: whether it was stopped or still starting, from each time on.
     absent: BTreeMap<i32, Vec<(SimTime, bool)>>,
+    /// By broker: whether it was stopped or fenced, from each time on. A fenced broker may still be starting.
+    inactive: BTreeMap<i32, Vec<(SimTime, bool)>>,
     /// By broker: when a new process started.
     starts: BTreeMap<i32, Vec<SimTime>>,
     /// When each fault last ended.
@@ -141,6 +145,10 @@ impl Health {
     ) {
         use BrokerChangeKind::{RegistrationTimedOut, StartFailed, Started, Stopped, Unfenced};
         if let Event::Change(Change::Broker(change)) = event {
+            if matches!(change.kind, Stopped | BrokerChangeKind::Fenced | Unfenced) {
+                let inactive = self.inactive.entry(change.broker).or_default();
+                inactive.push((at, change.kind != Unfenced));
+            }
             let absent = self.absent.entry(change.broker).or_default();
             match change.kind {
                 Started => self.starts.entry(change.broker).or_default().push(at),
@@ -152,12 +160,15 @@ impl Health {
         }
 
         match *event {
-            // A commit shows that the partition was not blocked after all.
+            // A commit shows that the partition was not blocked after all. With a small ISR, only some writes may be.
             Event::Change(Change::Unavailable(period)) => {
-                if self.commits[period.partition]
-                    .iter()
-                    .rfind(|&&commit| commit < at)
-                    .is_none_or(|&commit| commit - period.from <= spec.outage_threshold)
+                let refuses = period.reason == Unavailability::UnderMinIsr
+                    && self.needs_min_isr(period.partition.index());
+                if refuses
+                    || self.commits[period.partition]
+                        .iter()
+                        .rfind(|&&commit| commit < at)
+                        .is_none_or(|&commit| commit - period.from <= spec.outage_threshold)
                 {
                     self.obstacles[period.partition].push(period.from..period.until);
                 }
@@ -215,26 +226,23 @@ impl Health {
     }
 
     /// Returns for each partition the periods in which it could not commit.
-    pub(super) fn blocked(&self, end: SimTime) -> Vec<Periods> {
+    pub(super) fn blocked(&self, threshold: SimDuration, end: SimTime) -> Vec<Periods> {
         let leaderless = self.periods(end, |state| !state.has_running_leader);
-        let under_min_isr = self.periods(end, |state| state.spare_members < 0);
+        let too_small = self.periods(end, |state| state.spare_members < 0);
         let of_partition = |index: usize| {
-            let mut periods = [leaderless[index].0.clone(), self.obstacles[index].clone()].concat();
-            // Before Kafka 3.7, a small ISR still commits records. It then blocks only a producer with acks=all.
-            for period in &under_min_isr[index].0 {
-                let mut from = period.start;
-                let commits = self.commits[index]
-                    .iter()
-                    .filter(|_| !self.has_acks_all[index]);
-                for &commit in commits.filter(|&&at| period.start < at && at < period.end) {
-                    periods.push(from..commit);
-                    from = commit + SimDuration::from_nanos(1);
-                }
-                periods.push(from..period.end);
-            }
-            periods.into_iter().collect()
+            // A short period with a small ISR may end before the leader learns of it.
+            let too_small = too_small[index].0.iter().filter(|period| {
+                self.needs_min_isr(index) && period.end - period.start > threshold
+            });
+            let periods = leaderless[index].0.iter().chain(&self.obstacles[index]);
+            periods.chain(too_small).cloned().collect()
         };
         (0..self.states.len()).map(of_partition).collect()
+    }
+
+    /// Whether a small ISR blocks the writes of a partition: those with `acks=all`, and from Kafka 3.7 on all.
+    fn needs_min_isr(&self, partition: usize) -> bool {
+        self.caps_min_isr || self.has_acks_all[partition]
     }
 
     /// `outages` are the periods in which any partition had one.
@@ -356,7 +364,13 @@ impl Health {
         }
         let is_over =
             |period: &Range<SimTime>| period.end + spec.outage_threshold < spec.end_of_load();
-        let blocked = Periods::union(self.blocked(end).iter().chain([outages]));
+        let too_small = self.periods(end, |state| state.spare_members < 0);
+        let blocked = Periods::union(
+            self.blocked(spec.outage_threshold, end)
+                .iter()
+                .chain(&too_small)
+                .chain([outages]),
+        );
         blocked.0.iter().all(is_over).then_some(time(longest))
     }
 
@@ -426,12 +440,15 @@ impl Health {
         let absent: Vec<_> = self
             .absent
             .values()
+            .chain(self.inactive.values())
             .map(|states| Periods::of(states, end, |absent| *absent))
             .collect();
+        // Without heartbeats, that lasts until the controller fences the broker again.
+        let opening_max = OPENING_MAX + spec.replication.broker_session_timeout;
         let opening = absent
             .iter()
             .flat_map(|periods| &periods.0)
-            .map(|period| period.start..period.end + OPENING_MAX);
+            .map(|period| period.start..period.end + opening_max);
         let waits = certain.0.iter().cloned().chain(opening);
         let possible = waits
             .map(|period| period.start..period.end + OPERATOR_POLL)

@@ -75,7 +75,7 @@ pub(crate) struct Comparison {
     /// The metrics that had a value above 0.
     pub positive: Vec<MetricId>,
     pub differences: Vec<Difference>,
-    /// Whether the lags and backlogs of readers were left out, because the events lack a log start offset.
+    /// Whether the lags and backlogs were left out, because the events lack a log start offset.
     pub omits_readers: bool,
 }
 
@@ -142,6 +142,10 @@ impl<'a> Naive<'a> {
             .add_totals(&mut values, self.spec, &self.cluster, end);
         self.changes.add(&mut values, &self.cluster, end);
         self.health.add(&mut values, self.spec, &outages, end);
+        // Whether an outage has ended without a later record is a verdict, and no metric.
+        if outages::ends_late(self.spec, &self.waits(end)) {
+            values.remove(&MetricId::RecoveryAfterFaultsMs);
+        }
         self.replicas.add(&mut values, self.spec, end);
         self.consumers
             .add(&mut values, self.spec, &self.cluster, end);
@@ -166,7 +170,12 @@ impl<'a> Naive<'a> {
         self.records.add(values, &self.cluster, &is_selected);
         let mut waits = self.waits(end);
         waits.retain(|wait| is_selected(wait.stream.producer));
-        outages::add(values, self.spec, &waits, &self.health.blocked(end))
+        outages::add(
+            values,
+            self.spec,
+            &waits,
+            &self.health.blocked(self.spec.outage_threshold, end),
+        )
     }
 
     /// Returns the wait of each valid record.
@@ -218,7 +227,8 @@ impl<'a> Naive<'a> {
             ];
             differences.retain(|difference| {
                 let metric = difference.metric.metric();
-                metric.name.contains("records") || !readers.contains(&metric.needs)
+                let is_lag = readers.contains(&metric.needs) && !metric.name.contains("records");
+                !is_lag && metric.id != MetricId::LagMessagesMax
             });
         }
 

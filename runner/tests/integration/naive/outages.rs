@@ -130,6 +130,13 @@ pub(super) fn waits(spec: &ClusterSpec, records: &Records, end: SimTime) -> Vec<
     waits
 }
 
+/// Whether the last record of any stream was late.
+pub(super) fn ends_late(spec: &ClusterSpec, waits: &[Wait]) -> bool {
+    let streams = waits.chunk_by(|one, other| one.stream == other.stream);
+    let mut lasts = streams.filter_map(|waits| waits.iter().max_by_key(|wait| wait.from));
+    lasts.any(|wait| is_late(spec, wait.stream, wait.until - wait.from))
+}
+
 /// Merges the waits of one partition that overlap. An unresolved one also continues with the next, if `is_closed`
 /// accepts the time between them.
 fn merged(mut late: Vec<Wait>, is_closed: impl Fn(Range<SimTime>) -> bool) -> Vec<Wait> {

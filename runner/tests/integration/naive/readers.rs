@@ -72,6 +72,10 @@ impl Source {
 
     /// Handles a mirror that continues at `offset`.
     fn resume(&mut self, offset: Offset, now: SimTime) {
+        // A task that waits for acknowledgements may not have stopped yet.
+        if self.awaits_restart && offset == self.position && !self.origins.is_empty() {
+            return;
+        }
         if offset != self.position || self.awaits_restart {
             self.disturbed_at = Some(now);
             self.done = self.done.at(0..offset);
@@ -504,9 +508,10 @@ impl Readers {
                     .log_starts
                     .iter()
                     .filter(|(time, _)| *time <= at);
-                let log_start = deletions
-                    .map(|(_, offset)| *offset)
-                    .fold(committed.start, Ord::max);
+                let log_start = deletions.map(|(_, offset)| *offset).fold(
+                    committed.start.max(cluster[index].leading().log_start),
+                    Ord::max,
+                );
                 let open = leader.start_offset().max(log_start)..committed.end;
                 let in_flight = open.start..open.end.min(leader.end_offset() + 1);
                 let settled = in_flight.filter(|&offset| {
