@@ -51,6 +51,16 @@ const NOT_RECOMPUTED: &[&str] = &[
     "events",
 ];
 
+/// The metrics for which these runs test only an upper bound. No event shows how long the poll of a share group takes,
+/// or a report between two checks. And no mirror here leaves a partition unread.
+const ONLY_UPPER_BOUND: &[&str] = &[
+    "reported_lag_min",
+    "share_backlog_growth_per_s",
+    "share_backlog_gone_ms",
+    "share_groups_behind",
+    "lag_records_unread",
+];
+
 /// A failure shows this many of the largest errors of each metric.
 const SHOWN: usize = 3;
 
@@ -260,13 +270,30 @@ fn the_events_of_a_few_runs_give_the_same_metrics() {
 #[ignore = "5,000 runs and the library: .ci/full searches"]
 fn the_events_of_the_library_and_of_many_runs_give_the_same_metrics() {
     let mut scenarios = built_in();
+    // These have troubles that the fuzzer does not cause.
+    for (name, text) in [
+        (
+            "never-returns",
+            include_str!("../../../cli/tests/results/never-returns.toml"),
+        ),
+        (
+            "mirror-tasks",
+            include_str!("../../../scenarios/tests/cases/lag/mirror-tasks.toml"),
+        ),
+        (
+            "mirror-silent",
+            include_str!("../../../scenarios/tests/cases/lag/mirror-silent.toml"),
+        ),
+    ] {
+        scenarios.push((name.to_owned(), Scenario::parse(text, name).unwrap()));
+    }
     scenarios.extend(fuzzed(5_000));
     let positive = assert_all_agree(&scenarios);
 
     // Agreement on a metric that is always 0 would mean nothing.
-    let others = METRICS
-        .iter()
-        .filter(|metric| !positive.contains(&metric.id));
+    let others = METRICS.iter().filter(|metric| {
+        !positive.contains(&metric.id) && !ONLY_UPPER_BOUND.contains(&metric.name)
+    });
     assert_eq!(
         Vec::from_iter(others.map(|metric| metric.name)),
         NOT_RECOMPUTED
