@@ -334,9 +334,12 @@ fn is_change(kind: &str) -> bool {
 /// Returns the node in whose column an event is marked.
 fn subject(event: &Event<'_>, description: &Description) -> Option<Node> {
     match event {
-        Event::Change(Change::Election(_) | Change::Elr { .. } | Change::Controller { .. }) => {
-            Some(Node::Controller)
-        }
+        Event::Change(
+            Change::Election(_)
+            | Change::Elr { .. }
+            | Change::Controller { .. }
+            | Change::VoterExit { .. },
+        ) => Some(Node::Controller),
         Event::Change(Change::Isr(change)) if change.by != IsrAuthor::Leader => {
             Some(Node::Controller)
         }

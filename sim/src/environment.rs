@@ -91,7 +91,7 @@ impl Environment {
         self.monitor
             .stats
             .on_sent(self.network.peek(id), &self.network, at, arrives);
-        if self.monitor.tracker().interest.messages {
+        if self.monitor.tracker().interest.messages && self.network.is_shown(id) {
             let message = self.network.describe(id);
             observer.emit(
                 self.scheduler.now(),
@@ -135,6 +135,15 @@ impl Environment {
         let deliver = |id, at| scheduler.schedule(at, Scheduled::Deliver(id));
         if let Some(at) = self.network.advance(now, deliver) {
             scheduler.schedule(at, Scheduled::Transfer);
+        }
+    }
+
+    /// Sends the dropped messages of some links again now.
+    pub(crate) fn retransmit_now(&mut self, is_wanted: impl Fn(ConnectionId) -> bool) {
+        let now = self.scheduler.now();
+        for (link, channel) in self.network.advance_retransmissions(now, is_wanted) {
+            self.scheduler
+                .schedule(now, Scheduled::Retransmit(link, channel));
         }
     }
 
@@ -188,11 +197,6 @@ impl Environment {
     /// Handles the end of a broker's process, whose connections the operating system closes.
     fn on_stopped(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
         self.reset_fetchers(broker, observer);
-
-        if self.machines[broker].has_voter() {
-            self.scheduler
-                .schedule(self.scheduler.now(), Scheduled::CheckQuorum);
-        }
 
         // The events that a pause has deferred are due now.
         for event in self.machines[broker].stop() {
@@ -413,13 +417,11 @@ impl Effects for NodeEffects<'_> {
 
     fn draw(&mut self, delay: DelayKind) -> SimDuration {
         let time = self.machine().draw(delay);
-        // A voter in the broker's process can vote once that process has started.
-        if matches!(delay, DelayKind::Startup) && self.machine().has_voter() {
-            let at = self.now() + time;
-            self.machine().votes_from = Some(at);
+        if matches!(delay, DelayKind::Startup) && self.environment.network.has_voters() {
+            let start = Scheduled::StartRaft(self.broker(), self.machine().restarts.len() as u32);
             self.environment
                 .scheduler
-                .schedule(at, Scheduled::CheckQuorum);
+                .schedule(self.now() + time, start);
         }
         time
     }

@@ -117,7 +117,13 @@ impl Properties {
             applied.push(Applied { value, layers });
         }
         let voters = quorum::place_voters(&files.nodes, tables, brokers, &mut files.account);
-        for value in of_clients.into_iter().chain(voters) {
+        let has_voters = voters.is_some() || !tables.voters.is_empty();
+        let dynamic = has_voters.then(|| quorum::dynamic_quorum(&files.nodes, &mut files.account));
+        for value in of_clients
+            .into_iter()
+            .chain(voters)
+            .chain(dynamic.flatten())
+        {
             let layers = layers_for(&value.name, &value.text, &value.place, tables);
             applied.push(Applied { value, layers });
         }

@@ -114,6 +114,8 @@ pub(super) struct Layout {
     pub roles: Option<Stated<Roles>>,
     /// The id of each voter, in ascending order. Bootstrap servers have no ids.
     pub voters: Option<Stated<Vec<Option<i32>>>>,
+    /// Where it names bootstrap servers, with which it can find a dynamic quorum.
+    pub bootstrap: Option<String>,
     /// This text may be a secret.
     pub rack: Option<Stated<String>>,
 }
@@ -145,6 +147,7 @@ impl Layout {
         Ok(Layout {
             roles: Roles::of(section).map(|(roles, entry)| Stated::new(roles, entry, file)),
             voters,
+            bootstrap: entry_with(BOOTSTRAP, ':').map(|entry| entry.place(file)),
             rack: rack.map(|entry| Stated::new(entry.value.clone(), entry, file)),
         })
     }
@@ -154,6 +157,7 @@ impl Layout {
         Ok(Layout {
             roles: Stated::agreed(layouts().flat_map(|layout| &layout.roles), "other roles")?,
             voters: Stated::agreed(layouts().flat_map(|layout| &layout.voters), "other voters")?,
+            bootstrap: layouts().find_map(|layout| layout.bootstrap.clone()),
             rack: Stated::agreed(layouts().flat_map(|layout| &layout.rack), "another rack")?,
         })
     }
@@ -226,6 +230,7 @@ impl NodeFile {
             roles,
             voters,
             rack,
+            ..
         } = &self.layout;
         self.id.is_some() || roles.is_some() || voters.is_some() || rack.is_some()
     }

@@ -107,6 +107,23 @@ fn voters(nodes: &Nodes, brokers: &[BrokerSpec]) -> Option<Vec<String>> {
     (1..=VOTERS_MAX).contains(&voters.len()).then_some(voters)
 }
 
+/// Returns `kraft.version = 1` if the nodes find their voters through bootstrap servers, and none lists them (KIP-853).
+pub(super) fn dynamic_quorum(nodes: &Nodes, account: &mut Account) -> Option<Value> {
+    let is_static = listed_voters(nodes).is_some_and(|voters| !voters.value.contains(&None));
+    let mut places = nodes.list.iter().flat_map(|node| &node.layout.bootstrap);
+    let place = places.next().filter(|_| !is_static)?;
+    account.readings.push(format!(
+        "{place}: the quorum is dynamic, which is read as kraft.version = 1"
+    ));
+    Some(Value {
+        name: "kraft.version".to_owned(),
+        text: "1".to_owned(),
+        place: place.clone(),
+        source: Source::Written,
+        is_default: false,
+    })
+}
+
 /// Returns `controller.voters` for a scenario with these `brokers`. A scenario's own voters stay, because the files
 /// lack their racks.
 pub(super) fn place_voters(

@@ -146,6 +146,12 @@ impl<'a> RealCluster<'a> {
         let mut brokers: Vec<_> = self.plan.brokers().collect();
         // A broker that is to become the active controller moves to the front.
         brokers.sort_by_key(|id| *id != self.plan.controller);
+        // With ZooKeeper, the broker that starts first becomes the controller.
+        let hosts = &self.plan.spec.quorum.hosts;
+        if let Some(&host) = hosts.first().filter(|_| hosts.len() < brokers.len()) {
+            brokers.retain(|id| *id != host);
+            self.start_nodes(&[host])?;
+        }
         let (others, last) = brokers.split_at(brokers.len() - 1);
         self.start_nodes(others)?;
         self.startup.broker_ms = self.start_nodes(last)?;

@@ -64,6 +64,10 @@ pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
     if !spec.quorum.voters.is_empty() {
         spec.quorum.first_active.get_or_insert(0);
     }
+    // A real controller always runs in a broker.
+    if spec.profile.controller.has_zookeeper() && spec.quorum.hosts.is_empty() {
+        spec.quorum.hosts = spec.brokers.iter().map(|broker| broker.id).collect();
+    }
     if obstacle_to_dropping(spec).is_some() {
         for fault in &mut spec.faults {
             if let FaultEffect::Links {

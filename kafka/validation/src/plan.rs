@@ -399,7 +399,7 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
         return Ok(ids);
     }
 
-    let has_fault = |is_kind: fn(&FaultSpec) -> bool| spec.faults.iter().any(is_kind);
+    let has_fault = |is_kind: &dyn Fn(&FaultSpec) -> bool| spec.faults.iter().any(is_kind);
     reject(
         "controller.voters ",
         &[
@@ -415,15 +415,32 @@ fn combined_nodes(spec: &ClusterSpec) -> Result<Vec<i32>> {
             ),
             (
                 "with a fault of the controller alone",
-                has_fault(affects_controller),
+                has_fault(&affects_controller),
+            ),
+            ("with kraft.version = 1", spec.replication.kraft_version > 0),
+            (
+                "with a fault of all links of a voter",
+                has_fault(&|fault| match &fault.effect {
+                    FaultEffect::Links {
+                        links: LinkSet::OfBrokers(target),
+                        ..
+                    } => {
+                        let named = target.ids();
+                        named.is_empty()
+                            || named.iter().any(|&id| {
+                                voters.iter().any(|voter| voter.node == Node::Broker(id))
+                            })
+                    }
+                    _ => false,
+                }),
             ),
             (
                 "with an admin action",
-                has_fault(|fault| matches!(fault.effect, FaultEffect::Admin(_))),
+                has_fault(&|fault| matches!(fault.effect, FaultEffect::Admin(_))),
             ),
             (
                 "with a partition that needs proxies (for held packets, a latency, another fault of a link, or separated clients)",
-                has_fault(|fault| {
+                has_fault(&|fault| {
                     matches!(
                         fault.effect,
                         FaultEffect::Links {

@@ -254,6 +254,7 @@ impl Timeline {
              'sample.every' = '{TICK_MS}ms'\n\
              compare = ['{profile}']\n\
              'timer.phases' = 'fixed'\n\
+             'controller.active' = 'controller'\n\
              [settings]\n\
              {sessions}\n\
              'min.insync.replicas' = {min_isr}\n\

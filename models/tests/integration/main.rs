@@ -12,6 +12,7 @@ mod isr_own_rules;
 mod lag_results;
 mod named_properties;
 mod profiles;
+mod raft;
 mod replication_counts;
 mod rules_of_kip_320;
 mod threads;

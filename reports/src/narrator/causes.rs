@@ -34,9 +34,18 @@ const REASSIGNED: &str = "A reassignment changed the replicas.";
 /// much later.
 const TRANSIT_NS: u64 = 100_000_000;
 
+/// Why a node exits after a fatal error in Raft. Only a lost disk can cause one.
+pub(super) const RAFT_ERROR: &str =
+    "After the loss of a voter's disk, its state in Raft contradicted that of another voter";
+
 /// Says why a broker gave up, without the final full stop; `None` for other changes.
 pub(crate) fn explain_timeout(kind: BrokerChangeKind, spec: &ClusterSpec) -> Option<String> {
     match kind {
+        RegistrationTimedOut if spec.profile.controller.has_zookeeper() => Some(format!(
+            "It could not reach ZooKeeper within zookeeper.connection.timeout.ms ({})",
+            spec.replication.zookeeper_session_timeout
+        )),
+        RaftFailed => Some(RAFT_ERROR.into()),
         RegistrationTimedOut => Some(format!(
             "It could not register within initial.broker.registration.timeout.ms ({})",
             spec.replication.registration_timeout

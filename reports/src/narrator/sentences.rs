@@ -21,7 +21,7 @@ use isrlab_sim::event::{
 use isrlab_sim::history::PartitionViolation;
 use itertools::Itertools;
 
-use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all};
+use super::causes::{Causes, LoggedRun, RAFT_ERROR, because, blocks_only_acks_all};
 use super::fault::describe_fault;
 use super::kafka_errors::explain_controller_error;
 use super::step::Actor::{Broker, Controller};
@@ -281,6 +281,13 @@ impl<'a> Narrator<'a> {
             Change::FaultEnded { fault } => self.fault_ended(at, fault),
             Change::Broker(change) => self.broker(at, change),
             Change::Controller { state, ref voter } => self.quorum(at, state, voter),
+            Change::VoterExit { ref voter } => {
+                let text = format!("{voter} exits after a fatal error in Raft");
+                self.add(at, Major, text)
+                    .by([Controller])
+                    .tone(Tone::Bad)
+                    .because(|| vec![format!("{RAFT_ERROR}.")]);
+            }
             Change::OldController {
                 broker,
                 ref voter,
@@ -383,10 +390,13 @@ impl<'a> Narrator<'a> {
         self.add(at, Minor, text);
     }
 
-    /// Adds a step when the KRaft quorum gets or loses its active controller.
+    /// Adds a step when the cluster gets or loses its active controller.
     fn quorum(&mut self, at: SimTime, state: QuorumState, voter: &str) {
         let (text, tone) = match state {
             QuorumState::Active => (format!("{voter} is the active controller"), Tone::Neutral),
+            QuorumState::Lost if self.run.spec.quorum.voters.is_empty() => {
+                (format!("the controller fails with {voter}"), Tone::Bad)
+            }
             QuorumState::Lost => (
                 format!("the voters lose their active controller, {voter}"),
                 Tone::Bad,
@@ -722,6 +732,7 @@ impl<'a> Narrator<'a> {
             Unfenced => ("is unfenced", Minor, Tone::Good),
             Halted => ("halts", Major, Tone::Bad),
             StartFailed => ("fails to start", Major, Tone::Bad),
+            RaftFailed => ("exits after a fatal error in Raft", Major, Tone::Bad),
             RegistrationTimedOut => ("gives up its registration", Major, Tone::Bad),
             ShutdownTimedOut => ("gives up its controlled shutdown", Major, Tone::Bad),
             Stopped => ("stops", Process, Tone::Bad),

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use isrlab_scenarios::{Expectation, Simplification, file};
 use isrlab_sim::spec::{
-    self, BrokerFault, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, Impairment, LinkSet,
-    Node,
+    self, BrokerFault, ClusterSpec, FaultEffect, FaultSchedule, FaultSpec, LinkSet, Node,
 };
 use isrlab_sim::summary::{MetricId, RunSummary};
 use itertools::Itertools;
@@ -35,19 +34,8 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
         seen.push(observation(
             Simplification::MetadataLoss,
             "the loss of the cluster's metadata",
-            "A majority of the voters lost their disks, so a real cluster can forget its topics.",
-            None,
-        ));
-    }
-
-    // Another fault can move the controller. Without pre-vote, any slow voter forces an election.
-    let keeps_active = spec.profile.has_pre_vote && faults().count() == 1;
-    let active = spec.quorum.first_active.filter(|_| keeps_active);
-    if faults().any(|fault| slows_quorum(spec, active, &fault.effect)) {
-        seen.push(observation(
-            Simplification::SlowVoter,
-            "the effect of a slow disk or link on the voters",
-            "The delay reaches controller.quorum.fetch.timeout.ms, so real voters can lose their active controller.",
+            "The voters elected a leader that lacks committed metadata. Real Kafka then goes back to older leaders and \
+             ISRs, and can lose acknowledged records.",
             None,
         ));
     }
@@ -77,8 +65,8 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
         seen.push(if spec.profile.controller.has_zookeeper() {
             observation(
                 Simplification::ControllerLoss,
-                &format!("the loss of ZooKeeper or the controller with {lost}"),
-                "Both are assumed to survive.",
+                &format!("the loss of ZooKeeper with {lost}"),
+                "ZooKeeper is assumed to survive.",
                 None,
             )
         } else {
@@ -219,37 +207,6 @@ fn depends_on_flush_time(cell: &Cell, summary: &RunSummary) -> bool {
         .flat_map(Expectation::metrics);
     limits.any(|limit| limit.unsigned_abs() <= summary.records_appended)
         && metrics.any(|metric| LATENCIES.contains(&metric.id))
-}
-
-/// Whether an `effect` delays the `active` voter, or at least half of the voters, by their fetch timeout.
-/// With `None`, any voter counts as the active one.
-fn slows_quorum(spec: &ClusterSpec, active: Option<usize>, effect: &FaultEffect) -> bool {
-    let quorum = &spec.quorum;
-    let timeout = spec.replication.quorum_fetch_timeout;
-    let is_slow = |node: &Node| match effect {
-        FaultEffect::Brokers(target, BrokerFault::DiskDelay { extra, .. }) => {
-            *extra >= timeout && matches!(node, Node::Broker(id) if target.ids().contains(id))
-        }
-        // A fetch and its response are both delayed.
-        FaultEffect::Links {
-            links: links @ (LinkSet::Between { .. } | LinkSet::OfBrokers(_)),
-            how: Impairment::Delay(extra),
-            ..
-        } => {
-            let is_fast = |_, other: &Node| {
-                let delayed = links.directions([node, other]).into_iter();
-                let count = delayed.filter(|&is_delayed| is_delayed).count();
-                other == node || *extra * (count as u64) < timeout
-            };
-            !quorum.has_majority(is_fast)
-        }
-        _ => false,
-    };
-
-    let mut voters = quorum.voters.iter().enumerate();
-    let may_be_active = |index| active.is_none_or(|active| active == index);
-    voters.any(|(index, voter)| may_be_active(index) && is_slow(&voter.node))
-        || (!quorum.voters.is_empty() && !quorum.has_majority(|_, node| !is_slow(node)))
 }
 
 /// Whether a broker stops responding to another, without closing their connection.

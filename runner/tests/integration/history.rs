@@ -102,8 +102,8 @@ fn a_stale_checkpoint_ends_no_wait() {
         &as_follower,
         &[("leader.imbalance.check.interval.seconds", "30")],
     );
-    // The wait ends when broker 3 leaves the ISR at 180 s, or else when it is reachable at 190 s.
-    for (scenario, wait_s) in [(as_follower, 29), (as_leader, 39)] {
+    // The wait ends when broker 3 leaves the ISR at 180 s, or else soon after it is reachable at 190 s.
+    for (scenario, wait_s) in [(as_follower, 29), (as_leader, 40)] {
         let case = Case(scenario);
         let wait = assert_agreement(&case).history.outages.wait_max;
         assert_eq!(wait.as_nanos() / 1_000_000_000, wait_s);

@@ -71,7 +71,7 @@ pub enum Untried {
     Unrelated(String),
     /// The scenario is invalid with its earlier value.
     Needed(String),
-    /// It sets the duration, the voters, or a client's library or version, which a repetition keeps. Or it sets the bugs of Kafka,
+    /// It sets the duration, the voters or their kind of quorum, or a client's library or version, which a repetition keeps. Or it sets the bugs of Kafka,
     /// which have their own experiment.
     Kept(String),
 }
@@ -120,6 +120,7 @@ impl<'a> Reversals<'a> {
         if cluster.duration != own.duration
             || cluster.profile.defects != own.profile.defects
             || loses_voters
+            || cluster.replication.kraft_version != own.replication.kraft_version
         {
             self.untried = Some(Untried::Kept(self.key.clone()));
             return;

@@ -20,6 +20,9 @@ use crate::{PartKind, Simplification};
 /// Allows every violation that is not required to hold.
 pub const ALLOW_ALL: &str = "all";
 
+/// Stored scenarios can allow this name. It excuses nothing, because slow voters are simulated.
+const SLOW_VOTER: &str = "not-simulated.slow-voter";
+
 /// Takes the place of the property in the name of a failed `[[expect]]` table.
 pub const EXPECTATION: &str = "expectation";
 
@@ -96,7 +99,8 @@ impl<'a> CheckNames<'a> {
     pub fn check_allowed(&self, name: &str) -> Result<(), UnknownCheckName> {
         if self.is_part(name)
             || (self.has_settings
-                && (is_setting(name) || [BROKERS, CONTROLLERS, PARTIAL_LOG].contains(&name)))
+                && (is_setting(name)
+                    || [BROKERS, CONTROLLERS, PARTIAL_LOG, SLOW_VOTER].contains(&name)))
         {
             return Ok(());
         }

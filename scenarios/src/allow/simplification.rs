@@ -12,10 +12,8 @@ use strum::{EnumIter, IntoStaticStr};
 pub enum Simplification {
     /// A rack or most brokers fail, and the scenario does not say where the controller is.
     ControllerLoss,
-    /// A majority of the voters lose their disks.
+    /// A leader of the voters lacks a committed entry of the metadata log.
     MetadataLoss,
-    /// A disk or a link delays the voters by more than their timeout.
-    SlowVoter,
     /// `flush.messages` makes writes wait for the disk, and an expectation limits their latency.
     FlushTime,
     /// Before Kafka 1.1, a follower waits for its fetch from a silent leader (KAFKA-6051).

@@ -1,7 +1,8 @@
-//! Builds the KRaft controller quorum from `controller.voters` and `controller.active`.
+//! Places the controller by `controller.voters` and `controller.active`.
 //!
 //! The file gives the *place* of each voter. A broker's id means that the voter shares that broker's process.
 //! `"rack a"` is a *dedicated* voter in that rack, and `"controller"` is a dedicated voter in no rack.
+//! With ZooKeeper the controller runs in a broker, unless `controller.active` is `"controller"`.
 
 use isrlab_sim::spec::{self, ClusterSpec, FaultEffect, LinkSet, QuorumSpec, Voter};
 
@@ -9,11 +10,29 @@ use super::Blueprint;
 use crate::file::Node;
 use crate::text::diagnostic::Problem;
 
-/// Gives a KRaft cluster its voters, and puts them on their sides of each network partition.
+const PLACES: &str = "the id of a broker, a rack such as \"rack a\", or \"controller\"";
+
+/// Gives a cluster its hosts or its voters, and puts the voters on their sides of each network partition.
 pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(), Problem> {
     let file = &blueprint.file;
     let quorum = build(blueprint)?;
-    if quorum.voters.is_empty() || spec.profile.controller.has_zookeeper() {
+    if spec.profile.controller.has_zookeeper() {
+        spec.quorum.hosts = hosts(blueprint, spec)?;
+        return Ok(());
+    }
+
+    // Without voters, the one controller is in no broker.
+    let is_placed = match &file.active_voter {
+        Some(Node::Controller) if quorum.voters.is_empty() => true,
+        active => active.is_none() || quorum.first_active.is_some(),
+    };
+    if !is_placed {
+        let accepted = "an element of controller.voters, or a profile with ZooKeeper";
+        return blueprint
+            .root
+            .refuse("controller.active", "is not a voter", accepted);
+    }
+    if quorum.voters.is_empty() {
         return Ok(());
     }
 
@@ -59,6 +78,30 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
     Ok(())
 }
 
+/// Returns the ids of the brokers that may be the first controller of a cluster with ZooKeeper.
+fn hosts(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<Vec<i32>, Problem> {
+    let at = blueprint.root.entry("controller.active");
+    let mut brokers: Vec<_> = spec.brokers.iter().collect();
+    match &blueprint.file.active_voter {
+        None => {}
+        Some(Node::Controller) => brokers.clear(),
+        Some(Node::Broker(id)) => {
+            blueprint.check_brokers(&[*id], at)?;
+            brokers.retain(|broker| broker.id == *id);
+        }
+        Some(Node::Rack(rack)) => {
+            blueprint.rack(Some(rack), at)?;
+            brokers.retain(|broker| broker.rack.as_ref() == Some(rack));
+        }
+        Some(Node::Client(_)) => {
+            return Err(at
+                .problem("is not a place for a controller")
+                .accepted(PLACES));
+        }
+    }
+    Ok(brokers.iter().map(|broker| broker.id).collect())
+}
+
 /// Resolves the place of each voter, and finds the voter that is active at time 0.
 fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
     let Blueprint { file, root, .. } = blueprint;
@@ -66,6 +109,7 @@ fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
     for (place, at) in root.zip("controller.voters", &file.voters) {
         let number = voters.len() + 1;
         let mut faults = Vec::new();
+        let mut own_rack = None;
         let node = match place {
             &Node::Broker(id) => {
                 blueprint.check_brokers(&[id], at)?;
@@ -73,6 +117,7 @@ fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
             }
             Node::Rack(rack) => {
                 blueprint.rack(Some(rack), at)?;
+                own_rack = Some(rack.clone());
                 // The faults of a rack also affect its dedicated voters.
                 let of_rack = file
                     .faults
@@ -83,8 +128,7 @@ fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
             }
             Node::Controller => spec::Node::Voter(number.to_string()),
             Node::Client(_) => {
-                let accepted = "the id of a broker, a rack such as \"rack a\", or \"controller\"";
-                return Err(at.problem("is not a place for a voter").accepted(accepted));
+                return Err(at.problem("is not a place for a voter").accepted(PLACES));
             }
         };
 
@@ -93,20 +137,18 @@ fn build(blueprint: &Blueprint) -> Result<QuorumSpec, Problem> {
                 .problem(format!("names {node} twice"))
                 .accepted("each broker once"));
         }
-        voters.push(Voter { node, faults });
+        voters.push(Voter {
+            node,
+            rack: own_rack,
+            faults,
+        });
     }
 
     let active = file.active_voter.as_ref();
     let first_active = file.voters.iter().position(|place| Some(place) == active);
-    if active.is_some() && first_active.is_none() {
-        return root.refuse(
-            "controller.active",
-            "is not a voter",
-            "an element of controller.voters",
-        );
-    }
     Ok(QuorumSpec {
         voters,
         first_active,
+        hosts: Vec::new(),
     })
 }

@@ -36,6 +36,7 @@ pub fn has_effect(key: &str, profile: &Profile) -> bool {
             profile.fetch_size_rule != FetchSizeRule::PartitionLimit
         }
         "controller.socket.timeout.ms" => profile.controller.alter_partition_version().is_some(),
+        "kraft.version" => profile.raft.has_dynamic_quorums && !profile.controller.has_zookeeper(),
         _ if key.starts_with("controller.quorum.") => !profile.controller.has_zookeeper(),
         _ if key.starts_with("socket.connection.setup.") => profile.has_setup_timeout,
         _ => true,

@@ -173,7 +173,9 @@ pub struct ScenarioFile {
     )]
     #[schemars(length(max = VOTERS_MAX))]
     pub voters: Vec<Node>,
-    /// The voter that is the active controller at time 0. Default: the seed decides.
+    /// The voter that is the active controller at time 0; with ZooKeeper, the broker or its rack.
+    ///
+    /// Without voters, `"controller"` keeps it outside the brokers. Default: the seed decides.
     #[serde(rename = "controller.active")]
     pub active_voter: Option<Node>,
     /// The network card and the disk of every broker. Default: no limits.

@@ -209,6 +209,7 @@ fn each_election_names_its_cause() {
     let check = |version, text: &str, expected: &[&'static str]| {
         let operations = expected.iter().map(|name| name.parse().unwrap());
         let expected: Vec<_> = operations.map(IsrAuthor::Controller).collect();
+        let text = &format!("controller.active = 'controller'\n{text}");
         assert_eq!(
             run_text(version, text).elected_by,
             expected,

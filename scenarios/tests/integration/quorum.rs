@@ -1,4 +1,4 @@
-//! The controller follows its voters.
+//! The controller follows its voters, or with ZooKeeper its broker.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +6,7 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::QuorumState::{self, Active, Lost, NoMajority};
 use isrlab_sim::event::{BrokerChangeKind, Change, Event, Observer};
+use isrlab_sim::summary::RunSummary;
 
 use crate::fault_runs::run_text;
 use crate::outcome::{simulate, spec};
@@ -28,6 +29,10 @@ struct Seen {
     fenced: Vec<(u64, i32)>,
     /// The starts and the ends of the waits for an old controller.
     waits: Vec<u64>,
+    /// The nodes that have exited by themselves.
+    exits: Vec<String>,
+    elections: Vec<u64>,
+    summary: RunSummary,
 }
 
 impl Observer for Seen {
@@ -42,6 +47,11 @@ impl Observer for Seen {
                 self.fenced.push((at.as_millis(), change.broker));
             }
             Event::Change(Change::OldController { .. }) => self.waits.push(at.as_millis()),
+            Event::Change(Change::Broker(change)) if change.kind.is_exit() => {
+                self.exits.push(format!("broker {}", change.broker));
+            }
+            Event::Change(Change::VoterExit { voter }) => self.exits.push(voter.clone()),
+            Event::Change(Change::Election(_)) => self.elections.push(at.as_millis()),
             _ => {}
         }
     }
@@ -49,11 +59,32 @@ impl Observer for Seen {
 
 /// Runs one fault at 10 s. `fault` begins with the value of `kind`.
 fn run(keys: &str, fault: &str, seed: u64) -> Seen {
-    let text = format!("{CLUSTER}{keys}\nfault = [{{ name = 'f', at = '10s', kind = {fault} }}]");
+    run_all(keys, &[&format!("'10s', kind = {fault}")], seed)
+}
+
+/// Each of the `faults` begins with the value of `at`.
+fn run_all(keys: &str, faults: &[&str], seed: u64) -> Seen {
+    let tables = (0..)
+        .zip(faults)
+        .map(|(number, fault)| format!("{{ name = 'f{number}', at = {fault} }},"));
+    let cluster = if keys.contains("brokers = 4") {
+        CLUSTER
+            .replace("brokers = 3\n", "")
+            .replace("[1, 2, 3]", "[4, 2, 3]")
+    } else {
+        CLUSTER.to_owned()
+    };
+    let text = format!("{cluster}{keys}\nfault = [{}]", String::from_iter(tables));
     let mut seen = Seen::default();
-    let summary = simulate(&spec(&text), seed, &mut seen);
-    assert_eq!(summary.history.forbidden().next(), None);
+    seen.summary = simulate(&spec(&text), seed, &mut seen);
+    assert_eq!(seen.summary.history.forbidden().next(), None, "{text}");
     seen
+}
+
+impl Seen {
+    fn fenced_brokers(&self) -> Vec<i32> {
+        self.fenced.iter().map(|fencing| fencing.1).collect()
+    }
 }
 
 #[test]
@@ -82,7 +113,6 @@ fn the_next_controller_gives_only_the_lost_broker_a_last_session() {
 
 #[test]
 fn only_the_active_voter_and_the_majority_matter() {
-    let zookeeper = format!("{COMBINED}\ncompare = 'kafka-2.8'");
     for (keys, fault, states) in [
         (COMBINED, "'crash', broker = 2", &[Active][..]),
         (COMBINED, "'link-stall', for = '20s'", &[Active]),
@@ -98,7 +128,6 @@ fn only_the_active_voter_and_the_majority_matter() {
             "'partition', from = ['rack a', 'rack c'], for = '20s'",
             &[Active, Lost, Active],
         ),
-        (&zookeeper, "'crash', brokers = [1, 2]", &[]),
     ] {
         assert_eq!(run(keys, fault, 1).states, states, "{fault}");
     }
@@ -116,7 +145,7 @@ fn without_pre_vote_one_lost_link_deposes_the_controller_and_fences_nobody() {
     for seed in 1..=5 {
         let old = run(&format!("{COMBINED}\ncompare = 'kafka-3.9'"), cut, seed);
         assert!(
-            matches!(&old.active[..], [_, (13_000..16_300, voter)] if voter == "broker 2"),
+            matches!(&old.active[..], [_, (12_500..16_300, voter)] if voter == "broker 2"),
             "{old:?}"
         );
         assert_eq!(old.fenced, []);
@@ -173,7 +202,7 @@ fn an_isr_change_waits_only_for_a_silent_old_controller() {
     for (keys, loss, seconds) in [
         ("", hang, Some(30)),
         (shorter, hang, Some(5)),
-        ("", "'pause', broker = 1, for = '40s'", Some(7)),
+        ("", "'pause', broker = 1, for = '40s'", Some(8)),
         ("", "'pause', broker = 1, for = '20s'", None),
         ("", "'crash', broker = 1", None),
         ("", cut, Some(10)),
@@ -203,6 +232,21 @@ fn a_registration_gives_up_a_silent_old_controller() {
 }
 
 #[test]
+fn a_new_process_does_not_get_the_registration_of_its_predecessor() {
+    let faults = [
+        "'10s', kind = 'crash', broker = 4, restart.after = '1s'",
+        "'15s', kind = 'partition', from = 4, for = '25s'",
+        "'20s', kind = 'crash', broker = 4, restart.after = '10s'",
+    ];
+    let seen = run_all(
+        &format!("brokers = 4\n{COMBINED}\ncompare = 'kafka-3.9'"),
+        &faults,
+        1,
+    );
+    assert_eq!(seen.summary.isr_expands, 1);
+}
+
+#[test]
 fn a_fault_happens_if_it_reaches_only_voters() {
     // Broker 4 has no replica, and brokers 2 and 3 do not fetch from each other.
     let cluster = CLUSTER
@@ -220,7 +264,7 @@ fn a_fault_happens_if_it_reaches_only_voters() {
 
     let from_standby_voters = "'partition', from = 4, to = [2, 3], for = '20s'";
     assert!(had_effect(COMBINED, from_standby_voters, &crash("15s")));
-    assert!(!had_effect(COMBINED, from_standby_voters, ""));
+    assert!(!had_effect(DEDICATED, from_standby_voters, &crash("15s")));
 
     for fault in ["'crash', rack = 'a'", "'pause', rack = 'a', for = '20s'"] {
         assert!(had_effect(DEDICATED, fault, &crash("5s")), "{fault}");
@@ -234,9 +278,11 @@ fn a_short_pause_keeps_the_controller_and_a_shutdown_hands_it_over() {
     assert_eq!(seen.active[1], (11_000, "broker 1".to_owned()));
     let seen = run(COMBINED, "'rolling-restart', restart.after = '1s'", 1);
     assert!(seen.active[1].0 < seen.fenced[0].0 + 1_000, "{seen:?}");
-    // Broker 2 is fenced again when its old session ends. The others take their sessions with them.
-    let fenced: Vec<_> = seen.fenced.iter().map(|fencing| fencing.1).collect();
-    assert_eq!(fenced, [1, 2, 2, 3]);
+    // A standby is fenced again when its old session ends. The active voters take their sessions with them.
+    let mut fenced: Vec<_> = seen.fenced.iter().map(|fencing| fencing.1).collect();
+    assert_eq!(fenced.len(), 4);
+    fenced.dedup();
+    assert_eq!(fenced, [1, 2, 3]);
     assert!(!seen.states.contains(&NoMajority));
 }
 
@@ -266,6 +312,215 @@ fn the_seed_picks_the_first_active_voter() {
         .active
     };
     assert_eq!((1..8).map(first).collect::<BTreeSet<_>>().len(), 2);
+}
+
+#[test]
+fn a_decision_takes_effect_when_a_majority_has_it() {
+    let elect = "'10s', kind = 'election', leader = 2";
+    let slow = |brokers| {
+        format!("'5s', kind = 'slow-disk', brokers = {brokers}, extra = '300ms', for = '20s'")
+    };
+    let delay = |brokers| run_all(COMBINED, &[elect, &slow(brokers)], 1).elections[0] - 10_000;
+    assert!((2..30).contains(&delay("[3]")));
+    assert!((300..630).contains(&delay("[2, 3]")));
+
+    // This leader does not resign, and never commits the command.
+    let keys = format!("{COMBINED}\ncompare = 'kafka-3.6'");
+    let alone = "'5s', kind = 'crash', brokers = [2, 3]";
+    assert_eq!(run_all(&keys, &[elect, alone], 1).elections, [0; 0]);
+}
+
+#[test]
+fn a_slow_disk_or_link_deposes_the_active_voter() {
+    for (keys, fault, is_deposed) in [
+        (COMBINED, "'slow-disk', broker = 1, extra = '3s'", true),
+        (COMBINED, "'slow-disk', broker = 1, extra = '100ms'", false),
+        (COMBINED, "'slow-disk', broker = 2, extra = '3s'", false),
+        (DEDICATED, "'slow-disk', rack = 'a', extra = '3s'", true),
+        (COMBINED, "'link-delay', broker = 1, extra = '3s'", true),
+        (DEDICATED, "'link-delay', broker = 1, extra = '3s'", false),
+    ] {
+        let seen = run(keys, &format!("{fault}, for = '20s'"), 1);
+        assert_eq!(seen.active.len() > 1, is_deposed, "{fault}");
+    }
+}
+
+/// An idle fetch waits for 500 ms.
+#[test]
+fn a_fetch_timeout_below_the_idle_wait_repeats_elections() {
+    let leaders = |timeout| {
+        let keys = format!(
+            "{COMBINED}\ncompare = 'kafka-3.9'\nsettings.controller.quorum.fetch.timeout.ms = {timeout}"
+        );
+        run_all(&keys, &[], 1).active.len()
+    };
+    assert!(leaders(400) > 50);
+    assert_eq!(leaders(600), 1);
+}
+
+#[test]
+fn a_heartbeat_keeps_the_address_that_it_finds_right_after_its_timeout() {
+    let seeds_with_healthy_fenced = |session| {
+        let keys = format!(
+            "{COMBINED}\nsettings = {{ broker.session.timeout.ms = {session}, controller.quorum.fetch.timeout.ms = 4000 }}"
+        );
+        let runs = (1..=10).map(|seed| run(&keys, "'pause', broker = 1, for = '45s'", seed));
+        runs.filter(|seen| seen.fenced_brokers() != [1]).count()
+    };
+    assert!(seeds_with_healthy_fenced(4_500) > 2);
+    assert_eq!(seeds_with_healthy_fenced(9_000), 0);
+}
+
+#[test]
+fn before_3_7_a_deposed_controller_keeps_the_brokers_that_reach_it() {
+    for (version, fenced) in [("3.6", vec![1, 4]), ("3.7", vec![1])] {
+        let keys = format!("brokers = 4\n{COMBINED}\ncompare = 'kafka-{version}'");
+        let mut seen =
+            run(&keys, "'partition', from = 1, to = [2, 3], for = '40s'", 1).fenced_brokers();
+        seen.sort_unstable();
+        assert_eq!(seen, fenced, "{version}");
+    }
+}
+
+#[test]
+fn in_a_dynamic_quorum_a_new_disk_is_no_voter() {
+    for (version, last) in [(0, Active), (1, NoMajority)] {
+        let keys = format!("{COMBINED}\nsettings.kraft.version = {version}");
+        for replaced in [
+            "'disk-loss', broker = 3, restart.after = '5s'",
+            "'broker-replacement', broker = 3",
+        ] {
+            let faults = [
+                &format!("'2s', kind = {replaced}"),
+                "'40s', kind = 'crash', broker = 1",
+            ];
+            let seen = run_all(&keys, &faults, 1);
+            assert_eq!(seen.states.last(), Some(&last), "{replaced}");
+        }
+    }
+}
+
+/// The remaining voter still names it as the leader. Without pre-vote, that voter has raised its epoch instead.
+#[test]
+fn an_active_voter_that_returns_with_an_empty_disk_exits() {
+    let faults = [
+        "'1s', kind = 'shutdown', rack = 'b'",
+        "'12s', kind = 'disk-loss', rack = 'a', restart.after = '3s'",
+    ];
+    let dedicated = "controller = { voters = ['rack a', 'rack b', 'rack c'], active = 'rack a' }";
+    for (keys, exits) in [
+        (COMBINED, &["broker 1"][..]),
+        // Without a majority, the broker of that rack cannot register.
+        (dedicated, &["voter 1 in rack a", "broker 1"]),
+        (&format!("{COMBINED}\ncompare = 'kafka-3.9'"), &[]),
+    ] {
+        let seen = run_all(keys, &faults, 1);
+        assert_eq!(seen.exits, exits);
+        assert!(!seen.summary.has_lost_metadata);
+    }
+}
+
+#[test]
+fn a_failover_pauses_only_the_voter_or_suspends_only_the_controller() {
+    let paused = run(
+        COMBINED,
+        "'controller-failover', how = 'pause', for = '30s'",
+        1,
+    );
+    assert!(matches!(paused.active[..], [_, (11_500..14_300, _)]));
+    assert_eq!(paused.fenced, []);
+
+    let faults = [
+        "'10s', kind = 'controller-failover', for = '20s'",
+        "'11s', kind = 'crash', broker = 2",
+    ];
+    let killed = run_all(COMBINED, &faults, 1);
+    assert_eq!(killed.states, [Active]);
+    assert!(matches!(killed.fenced[..], [(39_000..39_100, 2)]));
+}
+
+const ZOOKEEPER: &str = "brokers = 4\ncompare = 'kafka-2.8'\ncontroller.active = 1";
+
+/// The session lasts 18 s. The last ping can be 6 s old, and ZooKeeper ticks every 3 s.
+#[test]
+fn with_zookeeper_the_controller_moves_when_the_session_of_its_broker_ends() {
+    for (fault, moves_at) in [
+        ("'crash', broker = 1", 22_000..31_001),
+        ("'pause', broker = 1, for = '40s'", 22_000..31_001),
+        ("'partition', from = 1, for = '40s'", 22_000..31_001),
+        ("'shutdown', broker = 1", 10_000..10_100),
+    ] {
+        let seen = run(ZOOKEEPER, fault, 1);
+        assert_eq!(seen.states, [Active, Lost, Active], "{fault}");
+        let (at, successor) = &seen.active[1];
+        assert!(
+            moves_at.contains(at) && successor != "broker 1",
+            "{fault}: {at}"
+        );
+    }
+
+    let short = run(ZOOKEEPER, "'pause', broker = 1, for = '5s'", 1);
+    assert_eq!(short.active[1], (15_000, "broker 1".to_owned()));
+    assert_eq!(run(ZOOKEEPER, "'crash', broker = 2", 1).states, [Active]);
+}
+
+#[test]
+fn a_broker_that_is_cut_off_from_the_controllers_broker_keeps_its_session_and_gets_no_role() {
+    let wait_s = |host| {
+        let keys = format!("{ZOOKEEPER}\nproducer = [{{ name = 'p', rate = '2/s' }}]");
+        let faults = [
+            "'5s', kind = 'partition', from = 1, to = 2, for = '40s'",
+            "'10s', kind = 'shutdown', broker = 4",
+        ];
+        let seen = run_all(&keys.replace("active = 1", host), &faults, 1);
+        assert_eq!(seen.fenced_brokers(), [4]);
+        seen.summary.history.outages.wait_max.as_nanos() / 1_000_000_000
+    };
+    assert!(wait_s("active = 1") >= 34);
+    assert!(wait_s("active = 3") < 2);
+}
+
+#[test]
+fn the_seed_or_the_scenario_picks_the_controllers_broker() {
+    let first = |keys: &str| {
+        let keys = format!("compare = 'kafka-2.8'\n{keys}");
+        let runs = (1..12).flat_map(|seed| run_all(&keys, &[], seed).active);
+        runs.map(|active| active.1).collect::<BTreeSet<_>>()
+    };
+    assert_eq!(first("").len(), 3);
+    assert_eq!(
+        first("controller.active = 'rack b'"),
+        ["broker 2".to_owned()].into()
+    );
+    assert_eq!(first("controller.active = 'controller'"), [].into());
+}
+
+#[test]
+fn a_broker_exits_if_it_cannot_reach_zookeeper_at_its_start() {
+    for (length, exits) in [("30s", &["broker 3"][..]), ("15s", &[])] {
+        let cut =
+            format!("'4s', kind = 'partition', from = 3, to = 'controller', for = '{length}'");
+        let seen = run_all(
+            ZOOKEEPER,
+            &[
+                "'1s', kind = 'shutdown', broker = 3, restart.after = '5s'",
+                &cut,
+            ],
+            1,
+        );
+        assert_eq!(seen.exits, exits);
+        // The process that has exited opens no session when the cut ends.
+        assert_eq!(seen.fenced_brokers(), [3]);
+    }
+}
+
+#[test]
+fn zookeeper_keeps_a_session_between_2_and_20_ticks() {
+    for (timeout, fenced_at) in [(1_500, 14_000..19_001), (600_000, 50_000..73_001)] {
+        let keys = format!("{ZOOKEEPER}\nsettings.zookeeper.session.timeout.ms = {timeout}");
+        let seen = run(&keys, "'crash', broker = 4", 1);
+        assert!(fenced_at.contains(&seen.fenced[0].0), "{:?}", seen.fenced);
+    }
 }
 
 #[test]

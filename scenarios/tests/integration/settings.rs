@@ -41,7 +41,7 @@ fn each_number_changes_its_own_field_and_no_other() {
             let (Some(_), Ok(number)) = (key, value.parse::<i64>()) else {
                 continue;
             };
-            let other = if number > 1 { number - 1 } else { 2 };
+            let other = if number == 1 { 2 } else { (number - 1).abs() };
             let mut expected = defaults.clone();
             expected.insert(name.clone(), other.to_string());
             let changed = simulated(table, &format!("{text}\n{name} = {other}"));

@@ -151,6 +151,7 @@ settings = { min.insync.replicas = 2 }
 topic = [{ name = "a", replicas = [1, 2] }]
 producer = [{ name = "p1", rate = "1/s", acks = "all" }]
 link.controller.latency = "20ms"
+controller.active = "controller"
 partition.packets = "held"
 fault = [
     { name = "a", kind = "partition", from = ["controller"], to = [3], at = "5s", for = "31s" },

@@ -2,7 +2,7 @@
 //!
 //! Start at [`node`]. A [`node::Broker`], a [`node::ControllerNode`] and a [`node::Consumer`] each
 //! own their state and handle one message or timer at a time. [`client::Producer`] works the same
-//! way. A [`Profile`] selects the rules and defects of one Kafka version.
+//! way, and so does a [`raft::RaftReplica`]. A [`Profile`] selects the rules and defects of one Kafka version.
 //!
 //! The nodes are built from smaller rules that the models also call: [`PartitionLeader`],
 //! [`partition`], [`truncation`] and [`controller`]. [`mirror`], [`share`] and [`timestamp`] cover
@@ -31,6 +31,7 @@ mod produce;
 pub mod profile;
 pub mod properties;
 pub mod quota;
+pub mod raft;
 pub mod records;
 mod replica_set;
 mod serialize;

@@ -196,10 +196,16 @@ pub struct ReplicationSettings {
         with = "As::<Millis<1>>"
     )]
     pub quorum_election_timeout: SimDuration,
+    /// 1 makes the quorum dynamic (KIP-853), so that a node with a new disk is no voter.
+    ///
+    /// This is the feature level of a cluster with `controller.quorum.bootstrap.servers`, from Kafka 3.9 on.
+    #[serde(rename = "kraft.version")]
+    #[schemars(range(max = 1))]
+    pub kraft_version: u32,
     /// ZooKeeper ends a session that is silent for this long.
     ///
-    /// It rounds up to the next tick of 3 s. The controller then moves its leaderships. Brokers
-    /// send a ping every third of it.
+    /// It keeps the time between 6 and 60 s, and rounds up to the next tick of 3 s. The controller then moves its
+    /// leaderships. Brokers send a ping every third of it. A starting broker exits if it cannot connect for this long.
     #[serde(
         rename = "zookeeper.session.timeout.ms",
         with = "As::<Millis<1, MILLIS_MAX>>"
@@ -271,6 +277,7 @@ impl ReplicationSettings {
         controller_socket_timeout: millis(30_000),
         quorum_fetch_timeout: millis(2_000),
         quorum_election_timeout: millis(1_000),
+        kraft_version: 0,
         zookeeper_session_timeout: millis(6_000),
         isr_check_period: None,
         // Measured with 1,000 partitions on Kafka 0.10.1.1.

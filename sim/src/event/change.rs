@@ -124,11 +124,17 @@ pub enum Change {
     Unavailable(Unavailable),
     /// A step in the lifecycle of a broker.
     Broker(BrokerChange),
-    /// The `controller.voters` get or lose their active controller.
+    /// The `controller.voters` get or lose their active controller. With ZooKeeper, a broker becomes the controller or
+    /// fails as such.
     Controller {
         /// Whether one is active from now on, or why not.
         state: QuorumState,
         /// The voter that is active, or was so last, such as `broker 1`.
+        voter: String,
+    },
+    /// A dedicated voter meets a fatal error in Raft, and exits.
+    VoterExit {
+        /// Its name, such as `voter 2 in rack b`.
         voter: String,
     },
     /// The ISR changes of the leader `broker` begin or cease to wait for a silent voter that is no longer active.
@@ -212,7 +218,7 @@ pub struct BrokerChange {
     /// The `broker.id`.
     pub broker: i32,
     /// `stopped`, `halted`, `started`, `registration-refused`, `registration-timed-out`, `registered`, `fenced`,
-    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused`, `resumed` or `start-failed`.
+    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused`, `resumed`, `start-failed` or `raft-failed`.
     #[schemars(with = "String")]
     pub kind: BrokerChangeKind,
 }
@@ -223,7 +229,7 @@ pub struct BrokerChange {
 pub enum QuorumState {
     /// One voter leads a majority.
     Active,
-    /// The active voter is stopped, paused or cut off. The others can replace it.
+    /// The active voter is stopped, paused, cut off or deposed. The others can replace it.
     Lost,
     /// Too few voters run and reach each other. This lasts until a controller is active again.
     NoMajority,

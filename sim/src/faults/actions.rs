@@ -89,7 +89,9 @@ impl State<'_> {
                 let stop = |&broker| self.stop_action(applied.fault, broker, destroys);
                 brokers.iter().map(stop).collect()
             }
-            FaultEffect::Brokers(_, Pause(_)) => on_brokers(ActionTarget::PausedBroker),
+            FaultEffect::Brokers(_, Pause(_) | DiskDelay { .. }) => {
+                on_brokers(ActionTarget::PausedBroker)
+            }
             // The operator begins an action when it reaches a broker.
             FaultEffect::Restarts(..) => Vec::new(),
 
@@ -119,8 +121,7 @@ impl State<'_> {
             }
             FaultEffect::Brokers(
                 _,
-                DiskDelay { .. }
-                | Limit { .. }
+                Limit { .. }
                 | MetadataDelay(_)
                 | Throttle(_)
                 | LagTimeout(_)

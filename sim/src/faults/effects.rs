@@ -65,11 +65,10 @@ impl<W: World> Injector<W> {
                 how,
                 length,
             } => {
-                let voters = self.spec().quorum.voters.clone();
                 let environment = self.environment();
                 environment.monitor.on_network_fault(how);
                 let network = &mut environment.network;
-                network.start_fault(&spec.name, links, how, now, now + length, &voters)
+                network.start_fault(&spec.name, links, how, now, now + length)
             }
 
             // The network has already caught the message, and keeps it until the fault ends.

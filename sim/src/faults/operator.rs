@@ -394,7 +394,7 @@ impl<W: World> Injector<W> {
 
         let is_down = !self.state().view.broker(index).is_running();
         if is_down && spec.replaces_disk {
-            self.world.broker(index, Broker::replace_disk);
+            self.world.replace_disk(index);
         }
         if begins || (is_down && spec.replaces_disk) {
             let action = self

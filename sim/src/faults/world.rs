@@ -58,6 +58,8 @@ pub(crate) trait World {
         disk: Disk<'_>,
         restart_after: Option<SimDuration>,
     ) -> bool;
+    /// Gives a broker without a process an empty disk.
+    fn replace_disk(&mut self, broker: BrokerIndex);
     /// Pauses or kills the active controller for this time.
     fn stop_controller(&mut self, cause: FailoverCause, length: SimDuration) -> bool;
     /// Starts the controller, unless a controller fault is still active or the quorum has no active controller.
@@ -69,11 +71,11 @@ pub(crate) trait World {
     /// Gives a broker's metadata to the producers that have not sent anything yet.
     fn refresh_producers(&mut self, broker: BrokerIndex) -> bool;
 
-    /// Stops or pauses the dedicated voters in the rack of a fault.
+    /// Applies the fault of a rack to its dedicated voters.
     fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool;
-    /// Stops, moves or starts the controller. Call it whenever a voter or the network has changed.
+    /// Lets the controller follow a change of a process or of the network.
     fn check_quorum(&mut self);
-    /// Delivers the waiting messages between the active voter and the brokers that now reach it.
+    /// Delivers the waiting messages between the controller's host and the brokers that now reach it.
     fn retry_controller(&mut self);
 
     /// Returns a message that a fault has held to the event loop.

@@ -50,8 +50,6 @@ pub(crate) struct Machine {
     pub resets: Option<BTreeMap<ConnectionId, Message>>,
     /// The links that it does not serve yet after a pause, with their waiting events.
     pub asleep: BTreeMap<ConnectionId, VecDeque<Scheduled>>,
-    /// When the voter in its latest process can first vote; `None` if it has no voter.
-    pub votes_from: Option<SimTime>,
     /// The times at which the broker's process has started again.
     pub restarts: Vec<SimTime>,
     service_time: Sampler,
@@ -95,7 +93,6 @@ impl Machine {
             pausing_faults: Vec::new(),
             deferred: VecDeque::new(),
             resets: None,
-            votes_from: None,
             asleep: BTreeMap::new(),
             service_time: sampler(spec.service_time, "service time"),
             disk_delay: SimDuration::ZERO,
@@ -142,11 +139,6 @@ impl Machine {
     /// Whether the machine has lost power, and its broker has not started again.
     pub(crate) fn is_powered_off(&self) -> bool {
         self.resets.is_some()
-    }
-
-    /// Whether a voter of the controller quorum runs in the broker's process.
-    pub(crate) fn has_voter(&self) -> bool {
-        self.votes_from.is_some()
     }
 
     /// If an ISR check is due, advances the timer and returns the time of the next check.

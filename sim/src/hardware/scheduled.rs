@@ -7,6 +7,7 @@ use isrlab_protocol::client;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::broker::BrokerTimer;
 use isrlab_protocol::node::{Body, ConnectionId, Timer};
+use isrlab_protocol::raft::RaftId;
 
 /// Something that is due at a virtual time.
 // A tag of its own is quicker to match than one that hides in a field.
@@ -36,8 +37,12 @@ pub(crate) enum Scheduled {
     FaultEnds(u32),
     /// The operator of the fault with this index polls the cluster, or has waited long enough.
     OperatorStep(u32),
-    /// A voter's process has changed, or a timeout of the voters may have expired.
+    /// A process with a controller has changed, or its ZooKeeper session may have expired.
     CheckQuorum,
+    /// A timeout of this member of the quorum may have expired.
+    Raft(RaftId),
+    /// The process of a broker's start with this number starts its replica of the metadata log.
+    StartRaft(BrokerIndex, u32),
     /// The `hold` fault with this index begins to wait for its message.
     AwaitMessage(u32),
     /// The last flush of the logs before the power-loss fault with this index.
@@ -112,6 +117,8 @@ impl Scheduled {
                 // `link.broker` receives the requests of clients and followers, but the
                 // responses of the controller.
                 match link.peer {
+                    // The members of the quorum have their own queues.
+                    Peer::Raft(..) | Peer::Voter(_) => None,
                     Peer::Controller if envelope.is_request => None,
                     Peer::Controller => Some(link.broker),
                     _ if envelope.is_request => Some(link.broker),

@@ -8,7 +8,6 @@ use super::PartitionViolation;
 use super::gauges::Obstacles;
 use super::records::PartitionHistory;
 use crate::engine::SimTime;
-use crate::event::BrokerChangeKind::{RegistrationTimedOut, StartFailed};
 use crate::event::{Cause, Change, Evidence, PartitionIndex, PartitionStatus, Removal, Stream};
 use isrlab_protocol::Offset;
 use isrlab_protocol::properties::Property;
@@ -54,7 +53,7 @@ impl HistoryChecker {
             }
 
             // Kafka leaves it to an operator to start this broker again.
-            Change::Broker(change) if matches!(change.kind, RegistrationTimedOut | StartFailed) => {
+            Change::Broker(change) if change.kind.is_exit() => {
                 self.recovery.broker_stopped(now, change.broker)
             }
             Change::FaultStarted { .. } => self.recovery.fault_started(now),

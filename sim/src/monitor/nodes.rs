@@ -168,7 +168,7 @@ impl Monitor {
             }
 
             NodeEvent::Process(broker, kind) => self.on_process(broker, kind, out),
-            NodeEvent::Heartbeat(broker) => checks.silences.on_heartbeat(broker, out.now),
+            NodeEvent::Heartbeat(broker, at) => checks.silences.on_heartbeat(broker, at),
             NodeEvent::FenceRequested(broker) => checks.silences.on_fence_requested(broker),
             NodeEvent::FailedOver => checks.silences.on_failover(out.config, out.now),
             NodeEvent::StoppedUncleanly(broker) => {

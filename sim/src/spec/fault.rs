@@ -160,6 +160,14 @@ impl FaultEffect {
         self.length()
     }
 
+    /// Whether it is a command that the controller must decide.
+    pub(crate) fn needs_controller(&self) -> bool {
+        matches!(
+            self,
+            Self::Admin(_) | Self::Brokers(_, BrokerFault::SessionExpiry)
+        )
+    }
+
     /// Whether an operator takes several steps, each after an earlier one has completed. The fault
     /// ends with the last command.
     pub fn is_operation(&self) -> bool {
@@ -430,9 +438,9 @@ pub enum LinkSet {
     /// Both directions of the connections from a client to brokers; `None` for any.
     Connections(Option<Node>, Option<Target>),
     /// Both directions of the connections to these brokers, and of those over which they fetch.
-    /// Their connections to the controller are not included.
+    /// Their connections to the controller are not included, but those between voters are.
     OfBrokers(Target),
-    /// Both directions of the connections that brokers open: to each other, and to the controller.
+    /// Both directions of the connections that brokers and voters open: to each other, and to the controller.
     Internal,
     /// The messages between two groups of nodes, whichever has opened the connection.
     Between {
@@ -472,7 +480,7 @@ impl LinkSet {
                 let is_to_broker = matches!(server, Node::Broker(_));
                 [is_to_broker && (is_named(client) || is_named(server)); 2]
             }
-            LinkSet::Internal => [matches!(client, Node::Broker(_)); 2],
+            LinkSet::Internal => [matches!(client, Node::Broker(_) | Node::Voter(_)); 2],
             LinkSet::Between {
                 from,
                 to,

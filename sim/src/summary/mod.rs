@@ -80,7 +80,7 @@ pub struct RunSummary {
     pub brokers_not_back: Vec<DownForGood>,
     /// Whether another broker is due to restart, or has only just started. It may never come back either.
     pub has_pending_start: bool,
-    /// Whether a majority of the voters had empty disks at the same time.
+    /// Whether a leader of the voters lacked a committed entry of the metadata log.
     pub has_lost_metadata: bool,
     /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
     pub duration_ns: u64,

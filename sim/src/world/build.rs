@@ -6,9 +6,8 @@
 //! [`Cluster::new`] creates the partitions, the controller, the brokers and most clients. [`Cluster::start`] then
 //! adds the consumers, connects the nodes and schedules their first events.
 
-use super::addresses::Addresses;
-use super::quorum::Quorum;
 use super::route::context;
+use super::voters::Voters;
 use super::{Cluster, view};
 use crate::clients::producer::ProducerApplication;
 use crate::clients::{MirrorTask, ShareGroup};
@@ -107,8 +106,8 @@ impl Cluster {
         let mut cluster = Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),
-            quorum: Quorum::new(&spec.quorum, &streams),
-            addresses: Addresses::default(),
+            voters: Voters::new(spec, &streams),
+            host: None,
             mirrors,
             share_groups: Vec::new(),
             config,
@@ -129,7 +128,11 @@ impl Cluster {
     ///
     /// The order of the steps matters: events of the same time run in the order in which they were scheduled.
     fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
-        self.place_voters();
+        self.choose_host(streams);
+        if self.voters.exist() || self.host.is_some() {
+            self.schedule_check();
+        }
+        self.start_voters();
         self.start_lag_timers();
         self.start_share_groups(spec, streams);
         self.keep_batch_sizes();
@@ -253,7 +256,7 @@ impl Cluster {
                     .member(id)
                     .client
                     .is_connected(broker),
-                Peer::Controller | Peer::Fetcher(..) => false,
+                Peer::Controller | Peer::Fetcher(..) | Peer::Raft(..) | Peer::Voter(_) => false,
             };
             if is_open {
                 self.brokers[broker].accept(connection);

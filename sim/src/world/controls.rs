@@ -8,12 +8,10 @@ use crate::event::{self, BrokerChangeKind, Observer};
 use crate::faults::{Faults, Injector, State, World};
 use crate::hardware::network::{Envelope, MessageId, Peer};
 use crate::hardware::scheduled::Scheduled;
-use crate::spec::{FailoverCause, FaultEffect, FaultSpec, Node, Stop};
+use crate::spec::{FailoverCause, FaultSpec, Stop};
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::broker::Disk;
-use isrlab_protocol::node::{
-    Broker, ConnectionId, Context, ControllerNode, ControllerStop, NodeEvent,
-};
+use isrlab_protocol::node::{Broker, ConnectionId, Context, ControllerNode, NodeEvent};
 
 // After a pause, a broker's threads wake up at different times (see `Controls::race_with_check`). These constants give
 // the times in steps of up to `wake.time`. They are fitted to real runs; see `kafka/validation/races`.
@@ -37,16 +35,6 @@ impl Cluster {
     ) -> Injector<Controls<'a>> {
         let cluster = self;
         Injector::new(Controls { cluster, observer })
-    }
-
-    /// Starts the controller, unless a controller fault is still active or the quorum has no active controller.
-    pub(super) fn start_controller(&mut self, observer: &mut dyn Observer) {
-        if self.quorum.has_active() && !self.faults.suspends_controller(&self.spec) {
-            self.controller(observer, |node, cx| {
-                node.resume_replaced(cx);
-                node.start(cx);
-            });
-        }
     }
 }
 
@@ -128,6 +116,7 @@ impl World for Controls<'_> {
         {
             self.cluster.dispatch(&event, self.observer);
         }
+        self.cluster.resume_replica(broker, self.observer);
     }
 
     fn crash(
@@ -153,8 +142,7 @@ impl World for Controls<'_> {
         });
         let loses_disk = how == Stop::DiskLoss;
         if loses_disk {
-            let node = Node::Broker(cluster.spec.brokers[broker].id);
-            cluster.quorum.on_disk_loss(&cluster.spec.quorum, &node);
+            cluster.replace_raft_disk(broker);
         }
 
         // Deliver the pending notifications of closed connections. They only free the simulator's state and are not
@@ -165,37 +153,13 @@ impl World for Controls<'_> {
         was_running || loses_power || loses_disk
     }
 
+    fn replace_disk(&mut self, broker: BrokerIndex) {
+        self.broker(broker, Broker::replace_disk);
+        self.cluster.replace_raft_disk(broker);
+    }
+
     fn stop_controller(&mut self, cause: FailoverCause, length: SimDuration) -> bool {
-        let cluster = &mut *self.cluster;
-        let effect = FaultEffect::Controller(cause, length);
-        if !cluster.spec.suspends_controller(&effect) {
-            return cluster.quorum.pause_active(cluster.now() + length);
-        }
-
-        let how = if cause == FailoverCause::Pause {
-            ControllerStop::Pause
-        } else {
-            ControllerStop::Kill
-        };
-        let was_active = cluster.controller(self.observer, |node, cx| node.stop(how, cx));
-
-        // With ZooKeeper, a killed controller loses its messages in flight.
-        if was_active
-            && how == ControllerStop::Kill
-            && cluster.spec.profile.controller.has_zookeeper()
-        {
-            for (link, envelope) in cluster
-                .environment
-                .network
-                .in_flight()
-                .filter(|(link, _)| link.peer == Peer::Controller)
-            {
-                cluster
-                    .controller
-                    .revoke(link.broker, &mut envelope.message);
-            }
-        }
-        was_active
+        self.cluster.stop_controller(cause, length, self.observer)
     }
 
     fn start_controller(&mut self) {
@@ -236,7 +200,7 @@ impl World for Controls<'_> {
     }
 
     fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool {
-        self.cluster.apply_to_voters(fault)
+        self.cluster.apply_to_voters(fault, self.observer)
     }
 
     fn check_quorum(&mut self) {
@@ -244,7 +208,9 @@ impl World for Controls<'_> {
     }
 
     fn retry_controller(&mut self) {
-        self.cluster.retry_controller();
+        if self.cluster.host.is_some() {
+            self.cluster.retry_controller();
+        }
     }
 
     fn arrive(&mut self, message: MessageId) {
@@ -299,7 +265,7 @@ impl Controls<'_> {
         let links = environment.network.links();
         for (connection, link) in links.filter(|(_, link)| link.broker == broker) {
             let steps = match link.peer {
-                Peer::Controller => continue,
+                Peer::Controller | Peer::Raft(..) | Peer::Voter(_) => continue,
                 Peer::Fetcher(..) => FOLLOWER_WAKE_STEPS,
                 _ => CLIENT_WAKE_STEPS,
             };

@@ -18,24 +18,25 @@
 //! - A *sample* reports the state of the partitions or the hardware, at a fixed interval.
 //! - An *invariant* is a condition that the user has written, and that the monitor checks.
 
-mod addresses;
 mod build;
+mod controller;
 mod controls;
+mod host;
 mod lag;
 mod load;
-mod quorum;
 mod route;
 mod sample;
 mod settle;
 mod stop;
 mod throttle;
 mod totals;
+mod voters;
 
-use self::addresses::Addresses;
-use self::quorum::Quorum;
+use self::host::Host;
 pub use self::sample::RunOptions;
 use self::sample::SampleTimes;
 pub use self::stop::{Overload, RunEnd};
+use self::voters::Voters;
 use crate::clients::producer::ProducerApplication;
 use crate::clients::{MirrorTask, ShareGroup};
 use crate::engine::SimTime;
@@ -61,10 +62,10 @@ pub(crate) struct Cluster {
     arena: Arena,
     brokers: Vec<Broker>,
     controller: ControllerNode,
-    /// Decides which KRaft voter is the active controller.
-    quorum: Quorum,
-    /// The voters to which the brokers send their requests.
-    addresses: Addresses,
+    /// The replicas of KRaft's metadata log, if the scenario has voters.
+    voters: Voters,
+    /// The broker in which the controller of a cluster with ZooKeeper runs, if it runs in one.
+    host: Option<Box<Host>>,
     producers: Vec<ProducerApplication>,
     consumers: Vec<Consumer>,
     /// The tasks of all mirrors. Each drives one of the consumers and one of the producers.
@@ -199,15 +200,17 @@ impl Cluster {
                     self.dispatch(&event, observer);
                 }
             }
-            Scheduled::FaultStarts(fault) => {
-                self.environment.monitor.expect_backlog_peak();
-                self.injector(observer).start_fault(fault);
+            Scheduled::FaultStarts(_) | Scheduled::OperatorStep(_) => {
+                if !self.submit_command(*event, observer) {
+                    self.send_command(*event, observer);
+                }
             }
             Scheduled::FaultEnds(fault) => {
                 self.environment.monitor.expect_backlog_peak();
                 self.injector(observer).on_scheduled_end(fault);
             }
-            Scheduled::OperatorStep(fault) => self.injector(observer).on_operator_step(fault),
+            Scheduled::Raft(member) => self.on_member_timer(member, observer),
+            Scheduled::StartRaft(broker, process) => self.start_replica(broker, process, observer),
             Scheduled::CheckQuorum => self.check_quorum(observer),
             Scheduled::AwaitMessage(fault) => self.injector(observer).await_message(fault),
             Scheduled::Flush(fault) => self.faults.flush(fault, &self.brokers),

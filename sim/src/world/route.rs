@@ -1,7 +1,7 @@
 //! Passes a message or timer to its node, together with the context that the node's handler needs.
 //!
 //! Each link joins a broker and a [`Peer`]. Requests go to the broker and responses to the peer, except on the
-//! link to the controller, where the broker sends the requests.
+//! links to the controller and to voters, where the broker sends the requests.
 //!
 //! A message that is due takes these steps in order. Steps 2 and 3 begin in the parent module.
 //!
@@ -109,16 +109,16 @@ impl Cluster {
         let mut take = || network.take(id);
         match peer {
             Peer::Controller if is_request => {
-                let mut request = Some(take());
-                if !self.spec.quorum.voters.is_empty() {
-                    request =
-                        request.and_then(|sent| self.address_request(link_broker, sent, observer));
-                }
-                if let Some(message) = request {
-                    self.controller(observer, |node, cx| {
-                        node.on_message(link_broker, message, cx)
-                    })
-                }
+                let message = take();
+                self.on_controller_request(link_broker, message, observer);
+            }
+            Peer::Raft(..) | Peer::Voter(_) => {
+                let envelope = Envelope {
+                    connection,
+                    is_request,
+                    message: take(),
+                };
+                self.on_voter_link(envelope, observer);
             }
             Peer::Producer(index) if !is_request => {
                 let message = take();
@@ -221,7 +221,7 @@ impl Cluster {
                 });
             }
             // Only the controller is left. Producers have `Scheduled::ProducerTimer`.
-            _ => self.controller(observer, ControllerNode::on_timer),
+            _ => self.on_controller_timer(observer),
         }
     }
 
@@ -242,6 +242,7 @@ impl Cluster {
 
         if environment.monitor.tracker().interest.messages
             && let Scheduled::Deliver(id) = event
+            && network.is_shown(id)
         {
             let message = network.describe(id);
             observer.emit(

@@ -52,7 +52,7 @@ impl Cluster {
         }
 
         self.faults.add_totals(&mut summary, view!(self));
-        summary.has_lost_metadata = self.quorum.has_lost_metadata;
+        summary.has_lost_metadata = self.voters.has_lost_metadata;
         summary.brokers_down_for_good = self
             .faults
             .never_restarted()

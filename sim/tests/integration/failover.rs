@@ -518,12 +518,12 @@ fn a_broker_that_gets_no_responses_cannot_reconnect_and_is_fenced() {
 }
 
 #[test]
-fn from_4_0_on_a_broker_waits_one_interval_after_a_heartbeat_has_timed_out() {
+fn from_3_9_on_a_broker_waits_one_interval_after_a_heartbeat_has_timed_out() {
     let unfenced = |profile| hold_responses(profile, 15_000).when(1, BrokerChangeKind::Unfenced);
     // An attempt begins at 44.7 s, and its response arrives when the fault ends.
-    assert_eq!(unfenced("kafka-3.9") / 100, 450);
+    assert_eq!(unfenced("kafka-3.8") / 100, 450);
     // One attempt ends at 44.5 s, and the next begins at 46.5 s.
-    assert_eq!(unfenced("kafka-4.0") / 100, 465);
+    assert_eq!(unfenced("kafka-3.9") / 100, 465);
 }
 
 #[test]

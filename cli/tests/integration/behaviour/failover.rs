@@ -224,6 +224,36 @@ fn the_voters_come_from_a_users_files() {
 }
 
 #[test]
+fn bootstrap_servers_without_a_list_of_voters_make_the_quorum_dynamic() {
+    let lab = lab();
+    let bootstrap =
+        "process.roles=broker,controller\ncontroller.quorum.bootstrap.servers=a:1,b:1,c:1";
+    lab.write("dynamic", bootstrap);
+    lab.write(
+        "static",
+        format!("{bootstrap}\ncontroller.quorum.voters=1@a:1,2@b:1,3@c:1"),
+    );
+    lab.write(
+        "s.toml",
+        "title = 'T'\nduration = '60s'\nbrokers = 3\nopen.ended = true
+        topic = [{ name = 'a', replicas = [1, 2, 3] }]
+        producer = [{ name = 'p', rate = '1/s' }]
+        fault = [
+            { name = 'wipe', kind = 'disk-loss', broker = 3, at = '2s', restart.after = '5s' },
+            { name = 'kill', kind = 'crash', broker = 1, at = '30s' },
+        ]
+        expect = [{ that = 'no record fails', holds = 'records_failed == 0' }]",
+    );
+    for (file, code) in [("dynamic", 1), ("static", 0)] {
+        run_in(
+            &lab,
+            &format!("replay s.toml --no-files --properties {file}"),
+        )
+        .code(code);
+    }
+}
+
+#[test]
 fn a_quorum_that_is_not_the_users_is_reported() {
     let lab = lab();
     let replay = |options| {
@@ -239,7 +269,6 @@ fn a_quorum_that_is_not_the_users_is_reported() {
         .code(3)
         .err_has("differ in their number");
     replay("--properties combined.properties").err_has("replace these voters");
-    replay("--set fault.crash-1.kind=disk-loss").out_has("the loss of the cluster's metadata");
 }
 
 #[test]

@@ -114,6 +114,7 @@ fn seeds_move_leader_balancing() {
     for profile in ["kafka-2.5", "kafka-4.4"] {
         let rest = format!(
             "duration = '400s'\ncompare = '{profile}'\ntopic = [{{ name = 't', replicas = [1, 2] }}]
+             controller.active = 'controller'
              fault = [{{ name = 'f', kind = 'crash', broker = 1, at = '1s', restart.after = '30s' }}]"
         );
         assert_moves(

@@ -221,7 +221,7 @@ fn a_lost_zone_needs_the_voters_or_an_allow() {
 }
 
 #[test]
-fn only_a_majority_of_the_voters_can_lose_the_metadata() {
+fn a_leader_without_the_committed_metadata_is_not_simulated() {
     let file = "voters-lose-disks.toml";
     replay_once(file)
         .code(3)
@@ -335,18 +335,10 @@ fn one_fault_of_most_brokers_needs_the_voters_or_an_allow() {
 }
 
 #[test]
-fn a_voter_that_is_slower_than_the_quorums_timeout_is_not_simulated() {
-    replay_once("slow-voter.toml")
-        .code(3)
-        .out_has("not-simulated.slow-voter");
-    replay_edited_once("slow-voter.toml", "active = 1", "active = 2").code(0);
-    replay_edited_once(
-        "slow-voter.toml",
-        "active = 1 }",
-        "active = 2 }\ncompare = 'kafka-3.9'",
-    )
-    .code(3);
-    replay_edited_once("slow-voter.toml", "\"3s\"", "\"100ms\"").code(0);
+fn a_stored_scenario_may_allow_slow_voters() {
+    replay_once("slow-voter.toml --allow not-simulated.slow-voter").code(0);
+    let allow = "allow = 'not-simulated.slow-voter'\nbrokers = 3";
+    replay_edited_once("slow-voter.toml", "brokers = 3", allow).code(0);
 }
 
 #[test]

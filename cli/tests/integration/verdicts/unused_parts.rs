@@ -173,9 +173,12 @@ fn a_standby_voter_is_a_part_of_the_controller() {
         ("kind = 'crash', broker = 4, restart.after = '9s'", 0),
         ("kind = 'pause', broker = 4, for = '9s'", 0),
         ("kind = 'crash', broker = 5, restart.after = '9s'", 3),
-        // The simulated voters use no disk.
         (
             "kind = 'slow-disk', broker = 4, extra = '1s', for = '9s'",
+            0,
+        ),
+        (
+            "kind = 'slow-disk', broker = 5, extra = '1s', for = '9s'",
             3,
         ),
     ];

@@ -307,11 +307,9 @@ impl Collector {
 
 /// Returns the broker whose process ends without a fault in this change.
 pub(crate) fn exited_broker(change: &Change) -> Option<i32> {
-    use BrokerChangeKind::{Halted, RegistrationTimedOut, StartFailed};
-
     match change {
         Change::Broker(change)
-            if matches!(change.kind, Halted | RegistrationTimedOut | StartFailed) =>
+            if change.kind.is_exit() || change.kind == BrokerChangeKind::Halted =>
         {
             Some(change.broker)
         }

@@ -1,6 +1,7 @@
 //! Predicts the blind runs with a failing controller, and scores the committed predictions.
 //! `recordings/controller/README.md` has the rule.
 
+use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::{Prediction, SEEDS};
 use isrlab_validation::recording::{Recording, Setup};
 use isrlab_validation::{RealRunPlan, Version, read, write};
@@ -10,8 +11,20 @@ use snapbox::{Data, assert_data_eq};
 use crate::agreement::{Harm, waits_by_outcome};
 use crate::recordings::{assert_is_documented, folder, scenarios, stored};
 
-const GROUP: &str = "controller";
-const VERSIONS: [&str; 3] = ["3.7.2", "3.9.2", "4.4.0"];
+/// Returns the releases on which a scenario of a group runs.
+fn versions(group: &str, scenario: &Scenario) -> Vec<Version> {
+    let has_zookeeper = scenario.profiles()[0].controller.has_zookeeper();
+    let names: &[&str] = match group {
+        "controller" => &["3.7.2", "3.9.2", "4.4.0"],
+        _ if has_zookeeper => &["2.8.2", "3.9.2"],
+        _ => &["3.9.2", "4.4.0"],
+    };
+    let mut versions: Vec<Version> = names.iter().map(|name| name.parse().unwrap()).collect();
+    if has_zookeeper {
+        versions[1].profile = scenario.profiles()[0].clone();
+    }
+    versions
+}
 
 /// Returns a line of `predictions.md` for each outcome. `prefix` has the cells that name the run.
 fn predicted_lines(prefix: &str, seeds: &[Harm]) -> String {
@@ -45,8 +58,8 @@ fn predicted_seeds(prefix: &str, predictions: &str) -> Vec<Harm> {
 }
 
 /// Takes the start-up times from the recording that `PREDICT_WITH` names, if it is set.
-fn write_predictions() {
-    assert!(stored(GROUP).is_empty(), "the runs are already recorded");
+fn write_predictions(group: &str) {
+    assert!(stored(group).is_empty(), "the runs are already recorded");
     let startup = std::env::var_os("PREDICT_WITH").map(|path| {
         let recording: Recording = serde_json::from_str(&read(path.as_ref()).unwrap()).unwrap();
         recording.setup.startup.unwrap()
@@ -67,9 +80,12 @@ fn write_predictions() {
          | scenario | Kafka | leaders | records | seeds of {SEEDS} | longest wait of each seed (ms) |\n\
          | --- | --- | --- | --- | --- | --- |\n"
     );
-    for (scenario, kafka) in scenarios(GROUP).iter().cartesian_product(VERSIONS) {
-        let name = scenario.name();
-        let version: Version = kafka.parse().unwrap();
+    let scenarios = scenarios(group);
+    let runs = scenarios
+        .iter()
+        .flat_map(|scenario| std::iter::repeat(scenario).zip(versions(group, scenario)));
+    for (scenario, version) in runs {
+        let (name, kafka) = (scenario.name(), &version.name);
         // A scenario that the harness refuses must be changed before its prediction is committed.
         if let Err(error) = RealRunPlan::new(scenario, &version) {
             panic!("{name} on {kafka}: {error}");
@@ -85,19 +101,22 @@ fn write_predictions() {
             .collect_vec();
         page += &predicted_lines(&format!("| {name} | {kafka} | "), &seeds);
     }
-    write(&folder(GROUP).join("predictions.md"), &page).unwrap();
+    write(&folder(group).join("predictions.md"), &page).unwrap();
 }
 
-/// Writes the predictions instead, if `PREDICT_CONTROLLER` is set.
-#[test]
-fn the_blind_runs_with_a_failing_controller_have_their_documented_score() {
-    if std::env::var_os("PREDICT_CONTROLLER").is_some() {
-        return write_predictions();
+/// Writes the predictions instead, if `PREDICT` names the group.
+fn assert_has_documented_score(group: &str) {
+    if std::env::var("PREDICT").is_ok_and(|named| named == group) {
+        return write_predictions(group);
     }
-    let runs = stored(GROUP);
-    assert_eq!(runs.len(), scenarios(GROUP).len() * VERSIONS.len());
+    let runs = stored(group);
+    let scenarios = scenarios(group);
+    let planned = scenarios
+        .iter()
+        .map(|scenario| versions(group, scenario).len());
+    assert_eq!(runs.len(), planned.sum::<usize>());
 
-    let predictions = read(&folder(GROUP).join("predictions.md")).unwrap();
+    let predictions = read(&folder(group).join("predictions.md")).unwrap();
     let mut agreeing = 0;
     let mut agreeing_with_most = 0;
     let mut table = String::new();
@@ -127,10 +146,20 @@ fn the_blind_runs_with_a_failing_controller_have_their_documented_score() {
     println!("{page}");
     assert_data_eq!(
         page,
-        Data::read_from(&folder(GROUP).join("blind.md"), None).raw()
+        Data::read_from(&folder(group).join("blind.md"), None).raw()
     );
     let summary = read(&crate::in_repository("docs/findings/validation.md")).unwrap();
     assert!(summary.contains(&score), "validation.md must have: {score}");
+}
+
+#[test]
+fn the_blind_runs_with_a_failing_controller_have_their_documented_score() {
+    assert_has_documented_score("controller");
+}
+
+#[test]
+fn the_blind_runs_with_two_faults_have_their_documented_score() {
+    assert_has_documented_score("two-faults");
 }
 
 #[test]
@@ -153,5 +182,6 @@ fn a_stored_prediction_keeps_every_seed() {
 #[test]
 #[ignore = "slow: .ci/full searches"]
 fn runs_with_a_failing_controller_have_their_documented_results() {
-    assert_is_documented(GROUP);
+    assert_is_documented("controller");
+    assert_is_documented("two-faults");
 }

@@ -1,5 +1,7 @@
 //! The simulator must keep predicting the harm of the runs to which it is fitted.
 
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::{RunOptions, Simulation};
 use isrlab_validation::compare::SEEDS;
 use itertools::Itertools;
 
@@ -57,6 +59,35 @@ fn a_restarted_leader_remembers_one_batch() {
 #[test]
 fn a_new_disk_can_be_reported_before_the_unfencing() {
     assert_matches("empty-volume-in-rolling-restart-4.4.0", SOME);
+}
+
+#[test]
+fn an_active_voter_with_an_empty_disk_exits() {
+    assert_matches("empty-active-voter-4.4.0", MOST);
+}
+
+#[test]
+fn a_paused_follower_can_be_the_controller() {
+    assert_matches("zookeeper-controller-in-follower-3.9.2-zk", MOST);
+}
+
+#[test]
+fn a_late_handshake_keeps_a_distant_broker_unfenced() {
+    assert_matches("slow-controller-link-3.9.2", SEEDS);
+    assert_matches("slow-controller-link-4.4.0", SEEDS);
+}
+
+/// The metadata of the real cluster went back, so no seed can match it.
+#[test]
+fn each_seed_reports_the_loss_of_metadata_that_lost_real_records() {
+    let run = load(GROUP, "stale-voter-wins-4.4.0");
+    assert_eq!(run.values()["records_lost"], 85);
+    let spec = run.scenario.cluster_spec(&run.profile()).unwrap();
+    for seed in 1..=SEEDS as u64 {
+        let mut simulation = Simulation::new(&spec, seed).unwrap();
+        let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
+        assert!(result.unwrap().1.has_lost_metadata, "seed {seed}");
+    }
 }
 
 #[test]

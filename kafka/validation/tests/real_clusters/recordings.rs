@@ -24,7 +24,7 @@ pub(crate) struct RecordedRun {
 
 impl RecordedRun {
     /// Returns the profile of its version. A name that ends in `-zk` selects ZooKeeper instead of KRaft.
-    fn profile(&self) -> Profile {
+    pub(crate) fn profile(&self) -> Profile {
         let kafka = &self.recording.kafka;
         if self.id.ends_with("-zk") {
             Profile::covering_name(&format!("{kafka}-zk")).unwrap()
@@ -222,6 +222,7 @@ fn the_summary_has_the_tally_of_every_table() {
         "new-disk",
         "corrections",
         "controller",
+        "two-faults",
         "versions",
         "faults",
         "outcomes",

@@ -112,7 +112,7 @@ impl Reason {
             ],
             Self::ControllerLost => [
                 "active controller lost",
-                "the voters had lost their active controller",
+                "the cluster had lost its active controller",
             ],
             Self::NoController(fault) => [
                 &format!("no active controller (fault {fault})"),

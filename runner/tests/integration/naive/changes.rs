@@ -38,7 +38,9 @@ impl Changes {
                 Change::Broker(change) => match change.kind {
                     Fenced => fencings += u64::from(fenced.insert(change.broker)),
                     Unfenced => _ = fenced.remove(&change.broker),
-                    RegistrationTimedOut | ShutdownTimedOut | StartFailed => timeouts += 1,
+                    RegistrationTimedOut | ShutdownTimedOut | StartFailed | RaftFailed => {
+                        timeouts += 1
+                    }
                     _ => {}
                 },
                 _ => {}

@@ -143,7 +143,9 @@ impl Health {
         at: SimTime,
         event: &Event<'_>,
     ) {
-        use BrokerChangeKind::{RegistrationTimedOut, StartFailed, Started, Stopped, Unfenced};
+        use BrokerChangeKind::{
+            RaftFailed, RegistrationTimedOut, StartFailed, Started, Stopped, Unfenced,
+        };
         if let Event::Change(Change::Broker(change)) = event {
             if matches!(change.kind, Stopped | BrokerChangeKind::Fenced | Unfenced) {
                 let inactive = self.inactive.entry(change.broker).or_default();
@@ -199,7 +201,7 @@ impl Health {
                 _ = self.starting.insert(broker)
             }
             Event::Change(Change::Broker(change))
-                if matches!(change.kind, RegistrationTimedOut | StartFailed) =>
+                if matches!(change.kind, RegistrationTimedOut | StartFailed | RaftFailed) =>
             {
                 self.starting.insert(change.broker);
             }

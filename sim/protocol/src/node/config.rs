@@ -14,6 +14,9 @@ use crate::{FollowerTruncation, LeaderSettings, Offset, Profile, ReplicaSet, Rep
 
 /// The number of pings that a ZooKeeper client sends within one session timeout.
 const PINGS_PER_SESSION_TIMEOUT: u64 = 3;
+/// ZooKeeper keeps a session timeout between these numbers of ticks (`minSessionTimeout`, `maxSessionTimeout`).
+const SESSION_TICKS_MIN: u64 = 2;
+const SESSION_TICKS_MAX: u64 = 20;
 /// The factor in Java's `String.hashCode`. Kafka also uses it to mix in the partition.
 const JAVA_HASH_FACTOR: i32 = 31;
 
@@ -46,10 +49,12 @@ pub struct ReadLimit {
 }
 
 impl ReplicationSettings {
-    /// Returns the session timeout of the profile's controller: that of ZooKeeper or of KRaft.
+    /// Returns the session timeout of the profile's controller: the one that ZooKeeper grants, or that of KRaft.
     pub fn session_timeout(&self, profile: &Profile) -> SimDuration {
         if profile.controller.has_zookeeper() {
-            self.zookeeper_session_timeout
+            let tick = TICK_MS.to_duration();
+            (self.zookeeper_session_timeout)
+                .clamp(tick * SESSION_TICKS_MIN, tick * SESSION_TICKS_MAX)
         } else {
             self.broker_session_timeout
         }
@@ -60,7 +65,7 @@ impl ReplicationSettings {
     pub fn restart_after_min(&self, profile: &Profile) -> SimDuration {
         match profile.controller {
             ControllerRules::ZooKeeper(rules) if !rules.waits_for_old_session => {
-                self.zookeeper_session_timeout + SimDuration::from_millis(TICK_MS.0.unsigned_abs())
+                self.session_timeout(profile) + TICK_MS.to_duration()
             }
             _ => SimDuration::ZERO,
         }
@@ -148,7 +153,7 @@ impl Config {
     /// Returns the time between two heartbeats, or between two pings to ZooKeeper.
     pub fn heartbeat_interval(&self) -> SimDuration {
         if self.profile.controller.has_zookeeper() {
-            self.settings.zookeeper_session_timeout / PINGS_PER_SESSION_TIMEOUT
+            self.session_timeout() / PINGS_PER_SESSION_TIMEOUT
         } else {
             self.settings.broker_heartbeat_interval
         }

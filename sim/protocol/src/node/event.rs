@@ -199,8 +199,8 @@ pub enum NodeEvent<'a> {
         symptom: Symptom,
     },
 
-    /// The active controller, or ZooKeeper, has accepted a heartbeat of this broker.
-    Heartbeat(BrokerIndex),
+    /// The active controller, or ZooKeeper, has accepted a heartbeat of this broker, which arrived at this time.
+    Heartbeat(BrokerIndex, SimTime),
     /// The controller may fence this broker now: its heartbeat asks for that or for a shutdown, or a fault has ended
     /// its session.
     FenceRequested(BrokerIndex),
@@ -323,5 +323,15 @@ named_enum! {
         /// The process met a fatal error while it started, and exits. In a simulation, that error is the
         /// ZooKeeper session of the previous process.
         StartFailed = "start-failed",
+        /// Its replica of the metadata log met a fatal error, so it exits. Precedes [`BrokerChangeKind::Stopped`].
+        RaftFailed = "raft-failed",
+    }
+}
+
+impl BrokerChangeKind {
+    /// Whether the process exits by itself. Kafka leaves it to an operator to start it again.
+    pub fn is_exit(self) -> bool {
+        use BrokerChangeKind::*;
+        matches!(self, RegistrationTimedOut | StartFailed | RaftFailed)
     }
 }

@@ -25,6 +25,7 @@ use super::controller::kraft::{RestartRule, ShrinkRule};
 use super::controller::{ControllerKind, ControllerRules};
 use super::membership::{IsrProfile, IsrRule, IsrRules, NewLeaderReset};
 use super::quota::ThrottleRules;
+use super::raft::RaftRules;
 use super::settings::ReplicationSettings;
 use super::share::{ShareRules, ShareSettings};
 use super::timestamp::TimestampRules;
@@ -144,11 +145,11 @@ pub struct Profile {
     /// KRaft brokers serve as soon as they have caught up with the metadata.
     pub(crate) opens_ports_when_unfenced: bool,
     /// A heartbeat times out after `broker.heartbeat.interval.ms`, and a failed heartbeat or
-    /// registration is repeated after the same time (4.0 and later). Earlier brokers wait half a
+    /// registration is repeated after the same time (KAFKA-19294, 3.9.2 and later). Earlier brokers wait half a
     /// session timeout for the response, and then back off exponentially.
     pub retries_at_heartbeat_interval: bool,
-    /// A voter asks whether it could win before it raises its epoch (KIP-996, 4.0 and later).
-    pub has_pre_vote: bool,
+    /// The rules of the controller quorum. They do not matter with ZooKeeper.
+    pub raft: RaftRules,
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
     pub(crate) sends_leader_hints: bool,

@@ -13,6 +13,7 @@ use super::{
 use crate::controller::{ControllerRules, kraft, zookeeper};
 use crate::membership::{IsrProfile, NewLeaderReset};
 use crate::quota::{LagWithoutRecords, ThrottleRules};
+use crate::raft::RaftRules;
 use crate::settings::ReplicationSettings;
 use crate::share::ShareRules;
 use crate::time::{SimDuration, millis};
@@ -86,7 +87,7 @@ const OLDEST: Profile = Profile {
     retention_keeps_uncommitted: false,
     opens_ports_when_unfenced: false,
     retries_at_heartbeat_interval: false,
-    has_pre_vote: false,
+    raft: RaftRules::of(3, 3),
     sends_leader_hints: false,
     defects: Defects::NONE.with(&[
         Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7128, Kafka7164, Kafka7395,
@@ -237,6 +238,7 @@ impl Profile {
             "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \
                           3.4.1).", {
                 controller = kraft(3, 4);
+                raft = RaftRules::of(3, 4);
                 defects = profile.defects.without(&[Kafka14704]);
             }
             "kafka-3.5", "ISR changes carry broker epochs, so a broker that lost its disk cannot slip into the ISR \
@@ -258,6 +260,7 @@ impl Profile {
                           request (KIP-951). KRaft elects a broker with a new disk only after it has reported its log \
                           directory (KIP-858).", {
                 controller = kraft(3, 7);
+                raft = RaftRules::of(3, 7);
                 high_watermark_frozen_below_min_isr = true;
                 min_isr_capped_by_replicas = true;
                 sends_leader_hints = true;
@@ -273,18 +276,20 @@ impl Profile {
                 defects = profile.defects.without(&[Kafka16452]);
             }
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. A broker can report a new disk \
-                          before it has registered. The last version with ZooKeeper.", {
+                          before it has registered. It repeats a failed heartbeat or registration after the heartbeat \
+                          interval (since 3.9.2). The last version with ZooKeeper.", {
                 controller = kraft(3, 9);
+                raft = RaftRules::of(3, 9);
+                retries_at_heartbeat_interval = true;
                 defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected, RemovedLastLeader, MinIsrOfPartition0, NewDiskClearsElr]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
-                          controlled shutdown. It repeats a failed heartbeat or registration after the heartbeat \
-                          interval. Eligible leader replicas (KIP-966) exist, but are off by default. \
+                          controlled shutdown. Voters ask for pre-votes (KIP-996). \
+                          Eligible leader replicas (KIP-966) exist, but are off by default. \
                           Share groups (KIP-932) are in early access.", {
                 timestamp_rules = Some(TimestampRules::V4_0);
                 controller = kraft(4, 0);
-                retries_at_heartbeat_interval = true;
-                has_pre_vote = true;
+                raft = RaftRules::of(4, 0);
                 share = Some(ShareRules::Kafka40);
                 defects = profile.defects.with(&[Kafka19476, DeletedInFlight, StaleMinIsr, ClearedElr]);
             }
@@ -292,12 +297,14 @@ impl Profile {
                           min.insync.replicas can still be elected without losing data. Before 4.3, a new disk ends \
                           that protection. A share partition has 2,000 record locks instead of 200.", {
                 controller = kraft(4, 1);
+                raft = RaftRules::of(4, 1);
                 share = Some(ShareRules::Kafka41);
                 defects = profile.defects.without(&[Kafka19522]);
             }
             "kafka-4.2", "Share groups report a lag (KIP-1226), have acquire modes, and throttle redeliveries. A record \
                           can no longer stay acquired forever (KAFKA-19476).", {
                 controller = kraft(4, 2);
+                raft = RaftRules::of(4, 2);
                 share = Some(ShareRules::Kafka42);
                 defects = profile.defects.without(&[Kafka19476]);
             }
@@ -352,6 +359,7 @@ const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
         custom: None,
         controller: zookeeper(3, minor),
         opens_ports_when_unfenced: false,
+        retries_at_heartbeat_interval: false,
         defects: with_kraft
             .defects
             .with(&[Kafka14424, UnassignedIsrMember])

@@ -140,6 +140,8 @@ impl Network {
 fn kind_of(envelope: &Envelope, link: &Link) -> Option<MessageKind> {
     let is_follower = matches!(link.peer, Peer::Fetcher(..));
     Some(match &envelope.message.body {
+        // A hold has already seen this message on its broker's link to the controller.
+        _ if matches!(link.peer, Peer::Voter(_)) => return None,
         Body::AlterPartition { .. } => MessageKind::AlterPartition,
         Body::AlterPartitionResponse { .. } => MessageKind::AlterPartitionResponse,
         Body::Fetch(_) if is_follower => MessageKind::Fetch,

@@ -7,7 +7,9 @@
 //! - [`transfer`] and [`flows`] share network cards, disks and links between racks among connections.
 //! - [`tcp`] retransmits the messages that a fault has dropped.
 //! - [`hold`] delays single messages.
+//! - [`controller`] has the links to the controller and to voters.
 
+mod controller;
 mod direction;
 mod flows;
 mod hold;
@@ -20,7 +22,7 @@ use std::mem::ManuallyDrop;
 use direction::{Direction, RandomDelay, RandomDelayKind, SocketBuffer, Window};
 use hold::Hold;
 pub(crate) use hold::HoldOutcome;
-pub(crate) use tcp::{Channel, Packet};
+pub(crate) use tcp::{Channel, next_syn};
 use tcp::{ControllerTimeouts, Unacknowledged};
 use transfer::{Host, Route, Transfers};
 
@@ -29,10 +31,11 @@ use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 use crate::event::SentMessage;
 use crate::spec::{
     BrokerSpec, ClientHost, ClusterSpec, Impairment, LinkSet, LinkSpec, LinksSpec, Node, RackLink,
-    ReplicationSettings, ShareGroupSpec, Target, Voter,
+    ReplicationSettings, ShareGroupSpec, Target,
 };
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::{Body, ConnectionId, Generation, Message};
+use isrlab_protocol::raft::RaftId;
 
 /// The index of a link's direction from the client to the server.
 const REQUESTS: usize = 0;
@@ -48,8 +51,12 @@ pub(crate) enum Peer {
     Consumer(u32),
     /// The index of a share group, and the number of a member in that group, counted from 1.
     Member(u16, u16),
-    /// On this link the broker is the client.
+    /// On this link the broker is the client. With voters it lies within the broker's process.
     Controller,
+    /// The voter to which the broker sends its requests for the controller.
+    Voter(RaftId),
+    /// A member of the quorum, and the voter to which it sends Raft's requests. This link has no broker of its own.
+    Raft(RaftId, RaftId),
 }
 
 /// The path between a broker and one peer, with the state of both directions.
@@ -78,8 +85,8 @@ pub(crate) struct Link {
     fetch_script: Option<VecDeque<SimTime>>,
     /// Client and server, as faults name them.
     pub ends: Box<[Node; 2]>,
-    /// On a link to the controller: the quorum voter that is the active controller, or was the last to be active.
-    voter: Option<Box<Node>>,
+    /// Which faults of its ends affect it.
+    exposure: Exposure,
     /// The client's name, from which the link's random streams are derived.
     actor: Box<str>,
 }
@@ -150,13 +157,16 @@ struct FetcherKey {
     number: u32,
 }
 
-/// The way in which a node fails to respond. The later variant has the longer effect.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Silence {
-    /// No packet is lost, so it responds as soon as the fault ends.
-    Stalls,
-    /// It responds only to the next retransmission after the fault.
-    DropsPackets,
+/// The network faults that affect a link, if they include its ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Exposure {
+    All,
+    /// A link within a process is affected only by a network partition that names the controller.
+    Partitions,
+    /// The faults of a broker's connections leave out those to the controller.
+    ToController,
+    /// Raft's link between two voters is also a connection of their brokers.
+    BetweenVoters,
 }
 
 /// A network fault that has started and not yet ended.
@@ -167,7 +177,7 @@ struct ActiveFault {
     how: Impairment,
     start: SimTime,
     end: SimTime,
-    /// Whether the fault affected a link, or separated two quorum voters, when it started.
+    /// Whether the fault affected a link when it started.
     had_links: bool,
 }
 
@@ -196,12 +206,17 @@ pub(crate) struct Network {
     free_ids: Vec<MessageId>,
     faults: Vec<ActiveFault>,
     /// The name and end time of each fault that affected no link when it started, but later affected a new fetcher's
-    /// link or a link to a newly elected controller.
+    /// link.
     late_faults: BTreeSet<(String, SimTime)>,
     holds: Vec<Hold>,
     /// The channels that wait for a retransmission.
     unacknowledged: BTreeMap<(ConnectionId, Channel), Unacknowledged>,
     controller_timeouts: ControllerTimeouts,
+    /// The number of voters, and the first link to one.
+    voters: u32,
+    first_voter_link: u32,
+    /// With ZooKeeper: the broker in which the controller runs.
+    host: Option<Node>,
     transfers: Transfers,
     settings: ReplicationSettings,
     spec: LinksSpec,
@@ -223,6 +238,9 @@ impl Network {
             holds: Vec::new(),
             unacknowledged: BTreeMap::new(),
             controller_timeouts: ControllerTimeouts::new(spec),
+            voters: spec.quorum.voters.len() as u32,
+            first_voter_link: 0,
+            host: None,
             transfers: Transfers::new(spec),
             settings: spec.replication,
             spec: spec.links.clone(),
@@ -234,23 +252,8 @@ impl Network {
         network.add_controller_links(spec);
         network.add_producers(spec);
         network.add_consumers(spec);
+        network.add_voter_links(spec);
         network
-    }
-
-    fn add_controller_links(&mut self, spec: &ClusterSpec) {
-        let controller_host = Host::default();
-        for (index, broker) in (0..).map(BrokerIndex).zip(&spec.brokers) {
-            let host = self.transfers.brokers[index].clone();
-            let routes = [
-                self.transfers.route(&host, &controller_host, None),
-                self.transfers.route(&controller_host, &host, None),
-            ];
-
-            let ends = [Node::Broker(broker.id), Node::Controller];
-            let actor = format!("broker {}", broker.id);
-            let link = self.add_link(Peer::Controller, index, ends, spec.controller_link, &actor);
-            link.routes = routes;
-        }
     }
 
     fn add_producers(&mut self, spec: &ClusterSpec) {
@@ -412,7 +415,7 @@ impl Network {
             drops_since: SimTime::ZERO,
             fetch_script: None,
             ends: Box::new(ends),
-            voter: None,
+            exposure: Exposure::All,
             actor: actor.into(),
         })
     }
@@ -587,7 +590,13 @@ impl Network {
 
     /// Describes a message that need not be in flight.
     pub(crate) fn describe_as<'a>(&'a self, id: u32, envelope: &'a Envelope) -> SentMessage<'a> {
-        let [client, server] = &*self.links[envelope.connection].ends;
+        let link = &self.links[envelope.connection];
+        let [client, server] = &*link.ends;
+        let server = if matches!(link.peer, Peer::Voter(_)) {
+            &Node::Controller
+        } else {
+            server
+        };
         SentMessage {
             id,
             from: if envelope.is_request { client } else { server },
@@ -626,8 +635,6 @@ impl Network {
     }
 
     /// Applies a fault from `start`, which is now, until `end`. Returns whether the fault affects any link.
-    ///
-    /// Separating two quorum `voters` also counts as affecting a link, although their messages are not simulated.
     pub(crate) fn start_fault(
         &mut self,
         name: &str,
@@ -635,7 +642,6 @@ impl Network {
         how: Impairment,
         start: SimTime,
         end: SimTime,
-        voters: &[Voter],
     ) -> bool {
         let fault = self.faults.push_mut(ActiveFault {
             name: name.to_owned(),
@@ -646,10 +652,9 @@ impl Network {
             had_links: false,
         });
 
-        for one in voters {
-            fault.had_links |= voters
-                .iter()
-                .any(|other| fault.separates(&one.node, &other.node));
+        if let Some(host) = &self.host {
+            let mut brokers = self.brokers.iter();
+            fault.had_links = brokers.any(|broker| fault.separates(&Node::Broker(broker.id), host));
         }
         for link in &mut self.links {
             fault.had_links |= link.directions_in(links).next().is_some();
@@ -690,36 +695,6 @@ impl Network {
             .filter(|fault| fault.how.is_cut() && fault.affects(ends))
     }
 
-    /// Whether a network partition blocks either direction between two nodes.
-    pub(crate) fn separates(&self, one: &Node, other: &Node) -> bool {
-        self.faults.iter().any(|fault| fault.separates(one, other))
-    }
-
-    /// Returns how the network partitions between two nodes act; `None` if there is none.
-    pub(crate) fn silence_between(&self, one: &Node, other: &Node) -> Option<Silence> {
-        let cuts = self.faults.iter().filter(|cut| cut.separates(one, other));
-        cuts.map(|cut| match cut.how {
-            Impairment::Drop => Silence::DropsPackets,
-            _ => Silence::Stalls,
-        })
-        .max()
-    }
-
-    /// Points every broker's controller link at `voter`, the new active controller. The faults that cut a broker off
-    /// from that voter now apply to the broker's link.
-    pub(crate) fn move_controller(&mut self, voter: &Node) {
-        let controller_links = &mut self.links[..self.brokers.len()];
-        for link in controller_links {
-            link.voter = Some(Box::new(voter.clone()));
-            for direction in &mut link.directions {
-                direction.drops_until = SimTime::ZERO;
-            }
-            for fault in self.faults.iter().filter(|fault| fault.how.is_cut()) {
-                link.join_fault(fault, &self.streams, &mut self.late_faults);
-            }
-        }
-    }
-
     /// Whether messages pass in both directions between a node and a broker.
     pub(crate) fn reaches(&self, from: Node, broker: BrokerIndex) -> bool {
         let ends = [from, Node::Broker(self.brokers[broker].id)];
@@ -744,16 +719,16 @@ impl Link {
         requests.stalled_until.max(responses.stalled_until)
     }
 
+    /// Whether a fault drops or holds its messages at `now`, in either direction.
+    pub(crate) fn is_blocked(&self, now: SimTime) -> bool {
+        self.drops_packets(now) || now < self.stalled_until()
+    }
+
     /// Applies a fault to this link. Its random draws do not depend on other links.
     fn apply_fault(&mut self, fault: &ActiveFault, streams: &Streams) {
         for index in self.directions_in(&fault.links) {
             let direction = &mut self.directions[index];
             match fault.how {
-                // Another voter may become the active controller before the fault ends, so the arrival time is not
-                // known yet. Drop the packets, and let TCP retransmit them.
-                Impairment::Stall if self.voter.is_some() => {
-                    self.drop_packets(index, fault.start, fault.end)
-                }
                 Impairment::Stall => {
                     direction.stalled_until = direction.stalled_until.max(fault.end)
                 }
@@ -798,7 +773,7 @@ impl Link {
         });
     }
 
-    /// Applies a fault that began before this link was created, or pointed at a new controller. Adds the fault to
+    /// Applies a fault that began before this link was created. Adds the fault to
     /// `late_faults` if it affects this link, but affected no link when it started.
     fn join_fault(
         &mut self,
@@ -812,17 +787,17 @@ impl Link {
         self.apply_fault(fault, streams);
     }
 
-    /// Returns the directions of this link that `links` includes. In a network partition, a link to the controller also
-    /// counts as a link to the voter that is the active controller.
+    /// Returns the directions of this link that `links` includes.
     fn directions_in(&self, links: &LinkSet) -> impl Iterator<Item = usize> + use<> {
-        let included = links.directions(self.ends.each_ref());
-        let [client, _] = &*self.ends;
-        let of_voter = match (&self.voter, links) {
-            (Some(voter), LinkSet::Between { .. }) => links.directions([client, voter]),
-            _ => [false; 2],
+        let is_exposed = match (self.exposure, links) {
+            (Exposure::All, _) | (_, LinkSet::Between { .. }) => true,
+            (Exposure::Partitions, _) | (_, LinkSet::Connections(..)) => false,
+            (_, LinkSet::Internal) => true,
+            (exposure, LinkSet::OfBrokers(_)) => exposure == Exposure::BetweenVoters,
         };
+        let included = links.directions(self.ends.each_ref());
         [REQUESTS, RESPONSES]
             .into_iter()
-            .filter(move |&direction| included[direction] || of_voter[direction])
+            .filter(move |&direction| is_exposed && included[direction])
     }
 }

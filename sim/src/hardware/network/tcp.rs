@@ -14,6 +14,7 @@ use crate::engine::{SimDuration, SimTime};
 use crate::spec::ClusterSpec;
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::{Body, ConnectionId, Generation};
+use isrlab_protocol::raft;
 
 /// The first retransmission timeout without the round trip: Linux's minimum of 200 ms, and 9 ms
 /// that we fitted to its late timers.
@@ -24,8 +25,6 @@ const TIMEOUT_MAX: SimDuration = SimDuration::from_secs(120);
 const SYN_SECONDS: [u64; 11] = [0, 1, 2, 3, 4, 5, 7, 11, 19, 35, 67];
 /// When Linux gives up an attempt to connect.
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(131);
-/// The default of `controller.quorum.request.timeout.ms`, which limits a fetch of KRaft's metadata.
-const QUORUM_REQUEST_TIMEOUT: SimDuration = SimDuration::from_secs(2);
 /// The mean wait of a ZooKeeper client before it connects again.
 const ZOOKEEPER_BACKOFF: SimDuration = SimDuration::from_millis(1_500);
 /// Attempts are computed at most this far ahead, because a cut may last for much longer than its run.
@@ -49,11 +48,12 @@ impl Channel {
             (Peer::Controller, Body::FetchMetadata(_) | Body::MetadataUpdate(_) | Body::Lost) => {
                 Self::Metadata
             }
+            (Peer::Raft(..), _) => Self::Metadata,
             (
-                Peer::Controller,
+                Peer::Controller | Peer::Voter(_),
                 Body::AlterPartition { .. } | Body::AlterPartitionResponse { .. },
             ) => Self::AlterPartition,
-            (Peer::Controller, _) => Self::Session,
+            (Peer::Controller | Peer::Voter(_), _) => Self::Session,
             _ if envelope.is_request => Self::Requests,
             _ => Self::Responses,
         }
@@ -62,29 +62,23 @@ impl Channel {
 
 /// The kind of a dropped packet, which decides when it is sent again.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Packet {
+enum Packet {
     /// The packet opens a connection.
     Syn,
     /// The packet belongs to an open connection.
     Data,
 }
 
-impl Packet {
-    /// Returns the first time after `now` at which a packet is sent again, if it was dropped at `since` on a link
-    /// without latency, and its sender keeps the connection.
-    pub(crate) fn next_attempt(self, since: SimTime, now: SimTime) -> SimTime {
-        let backoff = Backoff {
-            since,
-            round_trip: SimDuration::ZERO,
-            connects_at: match self {
-                Packet::Syn => since,
-                Packet::Data => SimTime::MAX,
-            },
-            setup_timeout: CONNECT_TIMEOUT,
-            setup_timeout_max: CONNECT_TIMEOUT,
-        };
-        backoff.first_attempt_from(now + SimDuration::from_nanos(1))
-    }
+/// Returns the first time after `now` at which a SYN is sent again that was dropped at `since`.
+pub(crate) fn next_syn(since: SimTime, now: SimTime) -> SimTime {
+    let backoff = Backoff {
+        since,
+        round_trip: SimDuration::ZERO,
+        connects_at: since,
+        setup_timeout: CONNECT_TIMEOUT,
+        setup_timeout_max: CONNECT_TIMEOUT,
+    };
+    backoff.first_attempt_from(now + SimDuration::from_nanos(1))
 }
 
 /// When a sender tries again while nothing gets through.
@@ -154,14 +148,14 @@ impl ControllerTimeouts {
         let settings = &spec.replication;
         let has_zookeeper = spec.profile.controller.has_zookeeper();
         let (session, metadata) = if has_zookeeper {
-            let ping = settings.zookeeper_session_timeout / 3;
+            let ping = settings.session_timeout(&spec.profile) / 3;
             (ping + ZOOKEEPER_BACKOFF, settings.request_timeout)
         } else if spec.profile.retries_at_heartbeat_interval {
             // One interval is the timeout, and one is the wait for the next heartbeat.
             let session = settings.broker_heartbeat_interval * 2;
-            (session, QUORUM_REQUEST_TIMEOUT)
+            (session, raft::REQUEST_TIMEOUT)
         } else {
-            (settings.broker_session_timeout / 2, QUORUM_REQUEST_TIMEOUT)
+            (settings.broker_session_timeout / 2, raft::REQUEST_TIMEOUT)
         };
         ControllerTimeouts {
             has_zookeeper,
@@ -176,6 +170,10 @@ impl Link {
     fn drops_until(&self) -> SimTime {
         let [requests, responses] = &self.directions;
         requests.drops_until.max(responses.drops_until)
+    }
+
+    pub(crate) fn drops_packets(&self, now: SimTime) -> bool {
+        now < self.drops_until()
     }
 
     /// Drops the packets of one direction from `start` to `end`.
@@ -202,7 +200,10 @@ impl Network {
         let is_syn = packet == Packet::Syn;
 
         // A KRaft broker polls for metadata all the time. Only the polls with new records are messages.
-        let polls = channel == Channel::Metadata && !timeouts.has_zookeeper && !is_syn;
+        let polls = channel == Channel::Metadata
+            && link.peer == Peer::Controller
+            && !timeouts.has_zookeeper
+            && !is_syn;
         let since = if polls { link.drops_since } else { now };
 
         let (setup_timeout, setup_timeout_max) = match channel {
@@ -236,6 +237,15 @@ impl Network {
         }
     }
 
+    /// Returns until when a channel is cut because its broker cannot reach the controller's host. ZooKeeper is elsewhere.
+    fn host_cut_until(&self, link: &Link, channel: Channel) -> SimTime {
+        if link.peer == Peer::Controller && channel != Channel::Session {
+            self.cut_from_host(link.broker)
+        } else {
+            SimTime::ZERO
+        }
+    }
+
     /// Offers a message that is due at `now` to the cuts, and returns whether it must wait. Passes
     /// the next call of [`Self::retransmit`] to `schedule`, unless an earlier one covers it.
     pub(crate) fn drops(
@@ -249,7 +259,9 @@ impl Network {
         let generation = envelope.message.generation;
         let link = self.link(connection);
         let channel = Channel::of(envelope, link);
-        let is_cut = now < link.drops_until();
+        let lacks_host = self.host.is_some() && now < self.host_cut_until(link, channel);
+        let is_cut = lacks_host || link.drops_packets(now);
+        let is_raft = matches!(link.peer, Peer::Raft(..));
         let running_timer = self.unacknowledged.get(&(connection, channel));
 
         let is_affected = is_cut || running_timer.is_some();
@@ -257,7 +269,7 @@ impl Network {
             return false;
         }
 
-        let is_dropped = now < link.directions[envelope.direction()].drops_until;
+        let is_dropped = lacks_host || now < link.directions[envelope.direction()].drops_until;
         let body = &envelope.message.body;
         // A broker with a new session asks for a snapshot, and so names no offset. A ZooKeeper controller opens
         // another connection to it.
@@ -295,7 +307,10 @@ impl Network {
         let has_stopped = now > state.backoff.since + TIMEOUT_MIN * 2;
         let waits = is_dropped || is_syn || has_stopped || !state.messages.is_empty();
         if waits {
+            // A replica has given up its earlier request, and would ignore the response.
+            let replaced = state.messages.pop_if(|_| is_raft);
             state.messages.push(id);
+            drop(replaced.map(|old| self.take(old)));
         }
         waits
     }
@@ -309,11 +324,12 @@ impl Network {
         now: SimTime,
         schedule: impl FnOnce(SimTime),
     ) -> Option<Vec<MessageId>> {
+        let link = &self.links[connection];
+        let end = link.drops_until().max(self.host_cut_until(link, channel));
         let state = self.unacknowledged.get_mut(&(connection, channel));
         // Timers are not cancelled. One whose time no longer matches is out of date.
         let state = state.filter(|waiting| waiting.retransmits_at == now)?;
 
-        let end = self.links[connection].drops_until();
         if now < end {
             state.retransmits_at = state.backoff.first_attempt_from(end.min(now + LOOKAHEAD));
             schedule(state.retransmits_at);
@@ -322,18 +338,23 @@ impl Network {
         Some(self.unacknowledged.remove(&(connection, channel))?.messages)
     }
 
-    /// Moves the retransmissions on all links to the controller to `now`, and passes them to `schedule`.
-    pub(crate) fn retry_controller(
+    /// Moves the retransmissions of some links to `now`, and returns their channels. A session with ZooKeeper keeps
+    /// its time, because it does not move with the controller.
+    pub(crate) fn advance_retransmissions(
         &mut self,
         now: SimTime,
-        mut schedule: impl FnMut(ConnectionId, Channel),
-    ) {
+        is_wanted: impl Fn(ConnectionId) -> bool,
+    ) -> Vec<(ConnectionId, Channel)> {
+        let mut advanced = Vec::new();
         for (&(connection, channel), state) in &mut self.unacknowledged {
-            if self.links[connection].voter.is_some() {
+            let is_zookeeper =
+                channel == Channel::Session && self.controller_timeouts.has_zookeeper;
+            if is_wanted(connection) && !is_zookeeper {
                 state.retransmits_at = now;
-                schedule(connection, channel);
+                advanced.push((connection, channel));
             }
         }
+        advanced
     }
 
     /// Starts a blocking call: a fetcher connects, or a leader writes to ZooKeeper. Returns when

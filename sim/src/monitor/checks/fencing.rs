@@ -4,7 +4,7 @@
 //! With ZooKeeper, its session ends within that time.
 //!
 //! The checker uses only the times at which heartbeats are accepted, not the controller's sessions. It measures them on
-//! a clock that runs only while a KRaft controller is active. A new controller gives each broker the full time again.
+//! a clock that runs only while a KRaft controller is active, and waits for no commit. A new controller gives each broker the full time again.
 //! ZooKeeper never fails, so its clock always runs.
 //!
 //! For example, the last heartbeat arrives at 5 s, and the limit is 10 s. If the controller pauses for 3 s in between,
@@ -127,7 +127,7 @@ impl Silences {
     ) {
         let config = out.config;
         if controller.is_active() || config.profile.controller.has_zookeeper() {
-            self.clock += out.now - self.read_at;
+            self.clock += controller.decided_until(out.now) - self.read_at;
         }
         self.read_at = out.now;
         let clock = self.clock;

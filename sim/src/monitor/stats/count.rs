@@ -112,10 +112,12 @@ impl Stats {
     }
 
     pub(crate) fn on_process(&mut self, broker: BrokerIndex, kind: BrokerChangeKind, now: SimTime) {
-        use BrokerChangeKind::{RegistrationTimedOut, ShutdownTimedOut, StartFailed};
-
-        if matches!(kind, RegistrationTimedOut | ShutdownTimedOut | StartFailed) {
+        if kind.is_exit() || kind == BrokerChangeKind::ShutdownTimedOut {
             self.totals.broker_timeouts += 1;
+        }
+        // A process can meet a fault, and exit before it has served a request.
+        if kind == BrokerChangeKind::Started {
+            self.exposure.request_scan();
         }
         self.shutdowns.on_process(broker, kind, now);
     }

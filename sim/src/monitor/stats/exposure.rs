@@ -35,7 +35,7 @@ pub(crate) enum ActionTarget {
     Controller,
     /// A broker that the fault stops.
     StoppedBroker(BrokerIndex),
-    /// A broker whose process the fault freezes, together with its voter.
+    /// A broker whose process the fault freezes, or whose disk it slows. That affects its controller too.
     PausedBroker(BrokerIndex),
     /// The replicas of a broker, but only while it runs. Its voter is not affected.
     RunningBroker(BrokerIndex),
@@ -110,6 +110,8 @@ pub(crate) struct Exposures {
     /// All consumers, then all share groups, then the producers of mirrors.
     reader_nodes: Vec<Node>,
     voters: Vec<Node>,
+    /// The ids of the brokers that may be the first controller of a cluster with ZooKeeper.
+    hosts: Vec<i32>,
     pub result: Exposure,
 }
 
@@ -174,6 +176,7 @@ impl Exposures {
             read_routes,
             reader_nodes: names.cloned().map(Node::Client).collect(),
             voters: voters.map(|voter| voter.node.clone()).collect(),
+            hosts: spec.quorum.hosts.clone(),
             result: Exposure {
                 faults: vec![FaultExposure::default(); spec.faults.len()],
                 has_offers: vec![false; partitions],
@@ -504,7 +507,9 @@ impl Exposures {
         };
         let needs_process = |broker: BrokerIndex| {
             let node = Node::Broker(tracker.ids[broker]);
-            has_replica(broker) || self.voters.contains(&node)
+            has_replica(broker)
+                || self.voters.contains(&node)
+                || self.hosts == [tracker.ids[broker]]
         };
         let is_running = |broker: BrokerIndex| view.brokers[broker.index()].is_running();
 
@@ -551,12 +556,17 @@ impl Exposures {
             return true;
         }
 
-        // Only a network partition affects the traffic of voters.
+        // A fault of a broker's connections affects only those between two voters.
         let voters = &self.voters;
         let reaches_voter = |node: &Node| voters.iter().any(|voter| includes(node, voter));
-        matches!(links, LinkSet::Between { .. })
-            && (replicas().any(|replica| reaches_voter(&replica))
-                || voters.iter().any(reaches_voter))
+        match links {
+            LinkSet::Between { .. } => {
+                replicas().any(|replica| reaches_voter(&replica))
+                    || voters.iter().any(reaches_voter)
+            }
+            LinkSet::OfBrokers(_) | LinkSet::Internal => voters.iter().any(reaches_voter),
+            LinkSet::Connections(..) => false,
+        }
     }
 }
 

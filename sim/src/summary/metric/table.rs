@@ -230,7 +230,7 @@ metrics! {
         unit: Count, over_seeds: Mean, read_at: Settled,
         needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
         read: |run| count(run.broker_timeouts),
-        doc: "Times a broker gave up its registration or controlled shutdown, and exited.",
+        doc: "Times a broker exited by itself: it gave up its registration or controlled shutdown, or met a fatal error in Raft.",
     }
     BrokersNotBack {
         name: "brokers_not_back", label: "brokers not back", prominence: Main,

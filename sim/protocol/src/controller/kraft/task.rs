@@ -108,6 +108,14 @@ impl KraftController {
         .min()
     }
 
+    /// Whether [`Self::run_tasks`] may change the metadata now.
+    pub(crate) fn has_due_work(&self, now_ms: TimeMs) -> bool {
+        let is_due = |due_ms: Option<TimeMs>| due_ms.is_some_and(|due_ms| due_ms <= now_ms);
+        is_due(self.tasks.balance_ms)
+            || is_due(self.tasks.unclean_ms)
+            || self.session_end_ms().is_some_and(|end_ms| end_ms < now_ms)
+    }
+
     /// Fences brokers whose sessions have expired. Returns when to check again.
     fn run_fencing(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         match self.rules.sessions {

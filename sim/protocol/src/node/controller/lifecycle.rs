@@ -132,34 +132,38 @@ impl ControllerNode {
         }
     }
 
-    /// Returns the requests that wait for a controller, each with its sender, oldest first.
-    pub fn queued_requests(&self) -> &[(BrokerIndex, Message)] {
-        match &self.phase {
-            Phase::Paused { inbox, .. } | Phase::Dead { inbox } => inbox,
-            Phase::Active | Phase::NoBroker => &[],
+    /// Pauses or kills the controller of a ZooKeeper cluster together with its broker. The next controller starts only
+    /// with [`Self::replace_expired`] or [`Self::start`], because the broker's session decides when.
+    pub fn stop_with_broker(&mut self, how: ControllerStop, cx: &mut Context<'_>) {
+        if how == ControllerStop::Kill || self.is_active() {
+            let inbox = self.phase.take_inbox();
+            self.phase = Phase::Active;
+            self.stop(how, cx);
+            if let Phase::Dead { inbox: resent } = &mut self.phase {
+                *resent = inbox;
+            }
+        }
+        if let Phase::Paused { expires_at, .. } = &mut self.phase {
+            *expires_at = None;
         }
     }
 
-    /// Gives up on the paused controller, so that the next [`Self::start`] fails over to a new controller.
-    ///
-    /// Running brokers resend their queued requests to the new controller
-    /// (`NodeToControllerRequestThread.handleResponse` in Kafka 4.3). `is_late` says for each of the
-    /// [`Self::queued_requests`] whether it cannot get there yet. The caller gets those back, and must resend them.
-    pub fn replace(&mut self, is_late: &[bool]) -> Vec<(BrokerIndex, Message)> {
-        let mut inbox = Inbox::new();
-        let mut late = Inbox::new();
-        for ((broker, message), &is_late) in self.phase.take_inbox().into_iter().zip(is_late) {
-            if message.generation == self.subscribers[broker].process {
-                let queue = if is_late { &mut late } else { &mut inbox };
-                queue.push((broker, message));
+    /// Whether a paused controller has been replaced, and has not resumed yet.
+    pub fn has_replaced(&self) -> bool {
+        self.replaced.is_some()
+    }
+
+    /// Forgets a replaced controller whose process has ended. The brokers send its requests to its successor.
+    pub fn kill_replaced(&mut self, cx: &mut Context<'_>) {
+        if let Some(ReplacedController::Addressed { inbox, .. }) = self.replaced.take() {
+            for (broker, message) in inbox {
+                self.on_message(broker, message, cx);
             }
         }
-        self.phase = Phase::Dead { inbox };
-        late
     }
 
     /// Fails over from a paused controller whose ZooKeeper session has expired.
-    pub(super) fn replace_expired(&mut self, cx: &mut Context<'_>) {
+    pub fn replace_expired(&mut self, cx: &mut Context<'_>) {
         // Only the latest replaced controller is kept, so an earlier one must answer now.
         self.refuse_stale_requests(cx);
         self.replaced = Some(ReplacedController::Addressed {
@@ -528,20 +532,6 @@ mod tests {
             [Err(ControllerError::NotController), Ok(())]
         );
         assert_eq!(cluster.outbox.failovers, 1);
-    }
-
-    #[test]
-    fn a_new_voter_gets_the_queued_requests_of_the_brokers_that_reach_it() {
-        for (is_cut_off, returned, answered) in [(false, 0, 1), (true, 1, 0)] {
-            let mut cluster = Cluster::new("kafka-4.4", &[]);
-            cluster.stop(ControllerStop::Pause);
-            cluster.propose();
-            assert_eq!(cluster.node.replace(&[is_cut_off]).len(), returned);
-
-            cluster.call(ControllerNode::start);
-            assert_eq!(cluster.outbox.results.len(), answered);
-            assert_eq!(cluster.outbox.failovers, 1);
-        }
     }
 
     #[test]

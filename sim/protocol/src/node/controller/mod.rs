@@ -4,10 +4,12 @@
 //! brokers' requests to it, emits events for the new records, and sends the records to the brokers. A broker that has
 //! no metadata yet gets a snapshot of the current state.
 //!
-//! A fault can pause or kill the active controller: see [`ControllerStop`].
+//! A fault can pause or kill the active controller: see [`ControllerStop`]. If voters replicate its decisions, the caller
+//! uses the methods in `replicated`.
 
 mod checks;
 mod lifecycle;
+mod replicated;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -60,6 +62,8 @@ pub struct ControllerNode {
     /// When the timer for the controller's next background tasks fires.
     tasks_at: Option<SimTime>,
     phase: Phase,
+    /// Whether voters replicate its decisions.
+    is_replicated: bool,
     /// An earlier controller that was replaced during its pause. It is a second process, so it can exist in any phase.
     replaced: Option<ReplacedController>,
     /// The values of `min.insync.replicas` that operators have set. They are stored so that snapshots can include them.
@@ -90,6 +94,8 @@ struct Subscriber {
     is_waiting: bool,
     /// The faults that delay the broker's metadata, oldest first.
     holds: Vec<Hold>,
+    /// The last metadata offset that the broker's own replica of the log knows to be committed.
+    committed: Offset,
 }
 
 /// An injected fault that withholds metadata records from one broker.
@@ -119,6 +125,7 @@ impl ControllerNode {
             offset: Some(state.next_offset() - 1),
             is_waiting: true,
             holds: Vec::new(),
+            committed: Offset::MAX,
         };
         ControllerNode {
             state,
@@ -127,6 +134,7 @@ impl ControllerNode {
             prune_at: RECORDS_KEPT,
             tasks_at: None,
             phase: Phase::Active,
+            is_replicated: false,
             replaced: None,
             min_isrs: BTreeMap::new(),
             alter_connections: BTreeMap::new(),
@@ -193,24 +201,39 @@ impl ControllerNode {
     /// Handles a request that does not wait for the end of a pause.
     fn handle_request(&mut self, broker: BrokerIndex, message: Message, cx: &mut Context<'_>) {
         let generation = message.generation;
+        if let Some((body, author)) = self.answer(broker, message, cx.now, cx) {
+            respond(broker, generation, body, cx);
+            self.publish_and_run_tasks(author, cx.now, cx);
+        }
+    }
+
+    /// Decides a request that arrived at the time `at`. Returns its response, and the author of its changes.
+    fn answer(
+        &mut self,
+        broker: BrokerIndex,
+        message: Message,
+        at: SimTime,
+        cx: &mut Context<'_>,
+    ) -> Option<(Body, IsrAuthor)> {
+        let generation = message.generation;
         let available = if self.is_active() || is_for_zookeeper(&message.body, cx) {
             Ok(())
         } else {
             Err(ControllerError::NotController)
         };
 
-        let (body, author) = match message.body {
+        Some(match message.body {
             Body::ApiVersions(number) => (Body::ApiVersionsResponse(number), BACKGROUND),
             Body::Register(registration) => {
-                let response =
-                    available.and_then(|()| self.register(broker, generation, &registration, cx));
+                let response = available
+                    .and_then(|()| self.register(broker, generation, &registration, at, cx));
                 let author = IsrAuthor::Controller(ControllerOperation::Register);
                 (Body::RegisterResponse(response), author)
             }
             Body::Heartbeat { number, heartbeat } => {
-                let response = available.and_then(|()| self.on_heartbeat(heartbeat, cx));
+                let response = available.and_then(|()| self.on_heartbeat(heartbeat, at));
                 if response.is_ok() {
-                    cx.emit(NodeEvent::Heartbeat(broker));
+                    cx.emit(NodeEvent::Heartbeat(broker, at));
                     if heartbeat.want_fence || heartbeat.want_shut_down {
                         cx.emit(NodeEvent::FenceRequested(broker));
                     }
@@ -226,7 +249,7 @@ impl ControllerNode {
                 proposals,
             } => {
                 if !self.accept_connection(broker, generation, connection, cx) {
-                    return;
+                    return None;
                 }
                 let mut alter = |proposal| self.alter_and_verify(broker, epoch, &proposal, cx);
                 let results = proposals
@@ -241,7 +264,7 @@ impl ControllerNode {
             Body::AssignReplicasToDirs(request) => {
                 // Only the brokers of a KRaft cluster send this request.
                 let Controller::Kraft(controller) = &mut self.state else {
-                    return;
+                    return None;
                 };
                 let body = Body::AssignReplicasToDirsResponse {
                     response: available.and_then(|()| controller.assign_replicas_to_dirs(&request)),
@@ -254,13 +277,10 @@ impl ControllerNode {
             }
             Body::FetchMetadata(offset) => {
                 self.on_metadata_fetch(broker, generation, offset, cx);
-                return;
+                return None;
             }
-            _ => return,
-        };
-
-        respond(broker, generation, body, cx);
-        self.publish_and_run_tasks(author, cx);
+            _ => return None,
+        })
     }
 
     /// Handles the registration of a broker's `process`, and emits an event that says whether it was accepted.
@@ -269,9 +289,10 @@ impl ControllerNode {
         broker: BrokerIndex,
         process: Generation,
         registration: &BrokerRegistration,
+        at: SimTime,
         cx: &mut Context<'_>,
     ) -> Result<BrokerEpoch, ControllerError> {
-        let now_ms = TimeMs::from(cx.now);
+        let now_ms = TimeMs::from(at);
         let response = self.state.register_broker(now_ms, registration);
         if let Err(error) = response {
             // UNKNOWN_SERVER_ERROR means that the controller threw, so do not log a rejected registration. The `checks`
@@ -302,13 +323,13 @@ impl ControllerNode {
     fn on_heartbeat(
         &mut self,
         mut heartbeat: BrokerHeartbeat,
-        cx: &mut Context<'_>,
+        at: SimTime,
     ) -> Result<HeartbeatResponse, ControllerError> {
         // ZooKeeper answers pings without an active controller, but a controlled shutdown needs the controller.
         heartbeat.want_shut_down &= self.is_active();
 
         let shutdown_is_due = checks::must_allow_shutdown(&self.state, &heartbeat);
-        let response = self.state.heartbeat(TimeMs::from(cx.now), &heartbeat);
+        let response = self.state.heartbeat(TimeMs::from(at), &heartbeat);
         if shutdown_is_due && let Controller::Kraft(controller) = &mut self.state {
             controller.judge_shutdown(heartbeat.broker, response);
         }
@@ -329,7 +350,7 @@ impl ControllerNode {
             subscriber.offset = offset;
             subscriber.is_waiting = true;
         }
-        if self.is_active() {
+        if self.is_active() || self.is_replicated {
             self.publish(BACKGROUND, cx);
         }
     }
@@ -382,6 +403,7 @@ impl ControllerNode {
             offset: None,
             is_waiting: false,
             holds,
+            committed: subscriber.committed,
         };
         self.check_for_brokers(cx);
     }
@@ -505,7 +527,7 @@ impl ControllerNode {
         command: impl FnOnce(&mut Controller) -> bool,
     ) -> bool {
         let result = self.is_active() && command(&mut self.state);
-        self.publish_and_run_tasks(author, cx);
+        self.publish_and_run_tasks(author, cx.now, cx);
         result
     }
 
@@ -518,32 +540,36 @@ impl ControllerNode {
         if had_session {
             cx.emit(NodeEvent::FenceRequested(broker));
         }
-        self.publish_and_run_tasks(IsrAuthor::FENCING, cx);
+        self.publish_and_run_tasks(IsrAuthor::FENCING, cx.now, cx);
         had_session
     }
 
     /// Runs the background tasks that are due, and sends the brokers the metadata that they wait for. Does nothing if
     /// no controller is active.
     pub fn run_tasks(&mut self, cx: &mut Context<'_>) {
-        self.publish_and_run_tasks(BACKGROUND, cx);
+        self.publish_and_run_tasks(BACKGROUND, cx.now, cx);
     }
 
-    /// Publishes the metadata records that `author` has caused. Then runs the background tasks that are due, publishes
-    /// their records, and sets the timer for the next tasks. Does nothing if no controller is active.
-    fn publish_and_run_tasks(&mut self, author: IsrAuthor, cx: &mut Context<'_>) {
+    /// Publishes the metadata records that `author` has caused. Then runs the background tasks that are due at the
+    /// time `at`, publishes their records, and sets the timer for the next tasks. Does nothing if no controller is active.
+    fn publish_and_run_tasks(&mut self, author: IsrAuthor, at: SimTime, cx: &mut Context<'_>) {
         if !self.is_active() {
             return;
         }
         self.publish(author, cx);
-        let next = self.state.run_tasks(TimeMs::from(cx.now));
+        // With voters, due tasks wait for a commit of their own.
+        if self.is_replicated && self.tasks_at.is_some_and(|due| due <= at) {
+            return;
+        }
+        let next = self.state.run_tasks(TimeMs::from(at));
         self.publish(BACKGROUND, cx);
 
         let Some(next) = next else {
             return;
         };
-        let at = SimTime::from_millis(next.as_millis() as u64).max(cx.now);
-        if self.schedule_tasks(at) {
-            cx.effects.set_timer(at, Timer::Controller);
+        let due = SimTime::from_millis(next.as_millis() as u64).max(at);
+        if self.schedule_tasks(due) {
+            cx.effects.set_timer(due.max(cx.now), Timer::Controller);
         }
     }
 
@@ -554,7 +580,9 @@ impl ControllerNode {
         checks::verify(&mut self.state, &changes, cx);
 
         self.prune();
-        self.answer_metadata_fetches(cx);
+        for broker in (0..self.subscribers.len() as u16).map(BrokerIndex) {
+            self.answer_metadata_fetch(broker, cx);
+        }
     }
 
     /// Moves the controller's new records to the metadata log, and emits their events. Returns a summary of the changes
@@ -578,18 +606,17 @@ impl ControllerNode {
         changes
     }
 
-    /// Answers each waiting metadata fetch, if the broker may get new records or a snapshot.
-    fn answer_metadata_fetches(&mut self, cx: &mut Context<'_>) {
-        for broker in (0..self.subscribers.len() as u16).map(BrokerIndex) {
-            let subscriber = &self.subscribers[broker];
-            let last = self.last_offset_for(broker);
-            let has_changes = subscriber.offset.is_none_or(|offset| offset < last);
-            if subscriber.is_waiting && has_changes && self.may_update(broker) {
-                let Message { generation, body } =
-                    self.update_for(broker, Delivery::Fetched, cx.config);
-                self.subscribers[broker].is_waiting = false;
-                respond(broker, generation, body, cx);
-            }
+    /// Answers a broker's waiting metadata fetch, if the broker may get new records or a snapshot.
+    #[inline]
+    fn answer_metadata_fetch(&mut self, broker: BrokerIndex, cx: &mut Context<'_>) {
+        let subscriber = &self.subscribers[broker];
+        let last = self.last_offset_for(broker);
+        let has_changes = subscriber.offset.is_none_or(|offset| offset < last);
+        if subscriber.is_waiting && has_changes && self.may_update(broker) {
+            let Message { generation, body } =
+                self.update_for(broker, Delivery::Fetched, cx.config);
+            self.subscribers[broker].is_waiting = false;
+            respond(broker, generation, body, cx);
         }
     }
 
@@ -609,16 +636,16 @@ impl ControllerNode {
     }
 
     /// Returns the last metadata offset that a broker may get: the end of the metadata log, unless a [`Hold`] withholds
-    /// records from the broker.
+    /// records from the broker, or its replica has not seen their commit.
     fn last_offset_for(&self, broker: BrokerIndex) -> Offset {
-        self.subscribers[broker]
-            .holds
-            .first()
-            .map_or(self.state.next_offset() - 1, |hold| hold.last_offset)
+        let subscriber = &self.subscribers[broker];
+        let hold = subscriber.holds.first();
+        let last = hold.map_or(self.state.next_offset() - 1, |hold| hold.last_offset);
+        last.min(subscriber.committed)
     }
 
     /// Whether the controller may send metadata to a broker now. A snapshot always has the latest state, so a broker
-    /// gets no snapshot while a [`Hold`] withholds records from it.
+    /// gets no snapshot while it may not get all records.
     fn may_update(&self, broker: BrokerIndex) -> bool {
         let is_held = self.last_offset_for(broker) < self.state.next_offset() - 1;
         self.state.sends_metadata_to(broker)
