@@ -138,6 +138,12 @@ impl Environment {
         }
     }
 
+    /// Lets the controller follow a change of a process, after the current event.
+    pub(crate) fn schedule_check(&mut self) {
+        self.scheduler
+            .schedule(self.scheduler.now(), Scheduled::CheckQuorum);
+    }
+
     /// Sends the dropped messages of some links again now.
     pub(crate) fn retransmit_now(&mut self, is_wanted: impl Fn(ConnectionId) -> bool) {
         let now = self.scheduler.now();

@@ -39,6 +39,8 @@ pub(crate) enum Scheduled {
     OperatorStep(u32),
     /// A process with a controller has changed, or its ZooKeeper session may have expired.
     CheckQuorum,
+    /// The voters have committed the entry for a command.
+    Committed(Command),
     /// A timeout of this member of the quorum may have expired.
     Raft(RaftId),
     /// The process of a broker's start with this number starts its replica of the metadata log.
@@ -55,6 +57,22 @@ pub(crate) enum Scheduled {
     CheckLags,
     /// Observers get those lags, if they want them at other times than those of `CheckLags`.
     SampleLags,
+}
+
+/// An event of a fault, in which an operator can send a command to the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Command {
+    Start(u32),
+    Step(u32),
+}
+
+impl From<Command> for Scheduled {
+    fn from(command: Command) -> Self {
+        match command {
+            Command::Start(fault) => Scheduled::FaultStarts(fault),
+            Command::Step(fault) => Scheduled::OperatorStep(fault),
+        }
+    }
 }
 
 /// Something that is due in one share group.

@@ -130,9 +130,9 @@ impl Cluster {
     fn start(&mut self, spec: &ClusterSpec, streams: &Streams) {
         self.choose_host(streams);
         if self.voters.exist() || self.host.is_some() {
-            self.schedule_check();
+            self.environment.schedule_check();
         }
-        self.start_voters();
+        self.quorum(&mut NoObserver).start_voters();
         self.start_lag_timers();
         self.start_share_groups(spec, streams);
         self.keep_batch_sizes();

@@ -4,7 +4,7 @@
 use super::Cluster;
 use crate::engine::SimDuration;
 use crate::event::Observer;
-use crate::hardware::scheduled::Scheduled;
+use crate::hardware::scheduled::Command;
 use crate::spec::FailoverCause;
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::node::{Body, ControllerNode, ControllerStop, Message};
@@ -20,10 +20,12 @@ impl Cluster {
     ) {
         let has_zookeeper = self.config.profile.controller.has_zookeeper();
         match &mut message.body {
-            Body::Closed if self.voters.exist() => self.on_broker_stopped(broker, observer),
-            Body::Closed if self.host.is_some() => self.schedule_check(),
+            Body::Closed if self.voters.exist() => self.quorum(observer).on_broker_stopped(broker),
+            Body::Closed if self.host.is_some() => self.environment.schedule_check(),
             Body::Closed | Body::FetchMetadata(_) => {}
-            _ if self.voters.exist() => return self.send_to_voter(broker, message, observer),
+            _ if self.voters.exist() => {
+                return self.quorum(observer).send_to_voter(broker, message);
+            }
             // A process that has exited no longer tries to connect.
             Body::Register(_)
                 if has_zookeeper && message.generation != self.brokers[broker].incarnation() =>
@@ -48,7 +50,7 @@ impl Cluster {
     #[inline(never)]
     pub(super) fn on_controller_timer(&mut self, observer: &mut dyn Observer) {
         if self.voters.exist() {
-            return self.decide(observer);
+            return self.quorum(observer).decide();
         }
         if self.host.is_some() {
             self.check_host(observer);
@@ -56,15 +58,28 @@ impl Cluster {
         self.controller(observer, ControllerNode::on_timer);
     }
 
-    /// Handles an event in which an operator sends a command, or in which another fault starts.
-    pub(super) fn send_command(&mut self, event: Scheduled, observer: &mut dyn Observer) {
-        match event {
-            Scheduled::FaultStarts(fault) => {
+    /// Starts a fault or takes its next step. A command to voters first waits for its commit.
+    #[cold]
+    pub(super) fn on_command(&mut self, command: Command, observer: &mut dyn Observer) {
+        let (Command::Start(fault) | Command::Step(fault)) = command;
+        let needs_commit =
+            self.voters.exist() && self.spec.faults[fault as usize].effect.needs_controller();
+        if !(needs_commit && self.quorum(observer).submit_command(command)) {
+            self.run_command(command, observer);
+        }
+    }
+
+    #[cold]
+    pub(super) fn run_command(&mut self, command: Command, observer: &mut dyn Observer) {
+        match command {
+            Command::Start(fault) => {
                 self.environment.monitor.expect_backlog_peak();
                 self.injector(observer).start_fault(fault);
             }
-            Scheduled::OperatorStep(fault) => self.injector(observer).on_operator_step(fault),
-            _ => unreachable!("no other event has a command"),
+            Command::Step(fault) => self.injector(observer).on_operator_step(fault),
+        }
+        if self.voters.exist() {
+            self.quorum(observer).record_commit();
         }
     }
 
@@ -72,17 +87,10 @@ impl Cluster {
     #[cold]
     pub(super) fn check_quorum(&mut self, observer: &mut dyn Observer) {
         if self.voters.exist() {
-            self.report_quorum(observer);
+            self.quorum(observer).report_quorum();
         } else {
             self.check_host(observer);
         }
-    }
-
-    /// Calls [`Self::check_quorum`] after the current event.
-    pub(super) fn schedule_check(&mut self) {
-        self.environment
-            .scheduler
-            .schedule(self.now(), Scheduled::CheckQuorum);
     }
 
     /// Begins a `controller-failover`. Returns whether a controller was active.
@@ -93,8 +101,10 @@ impl Cluster {
         observer: &mut dyn Observer,
     ) -> bool {
         let how = match (cause, self.voters.exist()) {
-            (FailoverCause::Pause, true) => return self.pause_active_voter(self.now() + length),
-            (FailoverCause::Crash, true) => return self.suspend_controller(observer),
+            (FailoverCause::Pause, true) => {
+                return self.quorum(observer).pause_active_voter(length);
+            }
+            (FailoverCause::Crash, true) => return self.quorum(observer).suspend_controller(),
             (FailoverCause::Pause, false) => ControllerStop::Pause,
             (FailoverCause::Crash, false) => ControllerStop::Kill,
         };
@@ -112,7 +122,7 @@ impl Cluster {
     pub(super) fn start_controller(&mut self, observer: &mut dyn Observer) {
         let has_stopped_host = self.host.as_ref().is_some_and(|host| host.stop.is_some());
         if self.voters.exist() {
-            self.resume_controller(observer);
+            self.quorum(observer).resume_controller();
         } else if !has_stopped_host && !self.faults.suspends_controller(&self.spec) {
             self.controller(observer, |node, cx| {
                 node.resume_replaced(cx);

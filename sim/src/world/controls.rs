@@ -116,7 +116,7 @@ impl World for Controls<'_> {
         {
             self.cluster.dispatch(&event, self.observer);
         }
-        self.cluster.resume_replica(broker, self.observer);
+        self.cluster.quorum(self.observer).resume_replica(broker);
     }
 
     fn crash(
@@ -142,12 +142,15 @@ impl World for Controls<'_> {
         });
         let loses_disk = how == Stop::DiskLoss;
         if loses_disk {
-            cluster.replace_raft_disk(broker);
+            cluster.quorum(self.observer).replace_raft_disk(broker);
         }
 
         // Deliver the pending notifications of closed connections. They only free the simulator's state and are not
-        // real network traffic, so hide them from the observer.
+        // real network traffic, so hide them from the observer. It must still see what the voters do.
         if loses_power {
+            if cluster.voters.exist() {
+                cluster.quorum(self.observer).on_broker_stopped(broker);
+            }
             cluster.deliver_notifications(&mut event::NoObserver);
         }
         was_running || loses_power || loses_disk
@@ -155,7 +158,7 @@ impl World for Controls<'_> {
 
     fn replace_disk(&mut self, broker: BrokerIndex) {
         self.broker(broker, Broker::replace_disk);
-        self.cluster.replace_raft_disk(broker);
+        self.cluster.quorum(self.observer).replace_raft_disk(broker);
     }
 
     fn stop_controller(&mut self, cause: FailoverCause, length: SimDuration) -> bool {
@@ -200,7 +203,7 @@ impl World for Controls<'_> {
     }
 
     fn apply_to_voters(&mut self, fault: &FaultSpec) -> bool {
-        self.cluster.apply_to_voters(fault, self.observer)
+        self.cluster.quorum(self.observer).apply_to_voters(fault)
     }
 
     fn check_quorum(&mut self) {

@@ -44,7 +44,7 @@ use crate::environment::Environment;
 use crate::event::Observer;
 use crate::faults::Faults;
 use crate::hardware::network::HoldOutcome;
-use crate::hardware::scheduled::Scheduled;
+use crate::hardware::scheduled::{Command, Scheduled};
 use crate::spec::ClusterSpec;
 use isrlab_protocol::node::{Arena, Broker, Config, Consumer, ControllerNode};
 
@@ -200,17 +200,17 @@ impl Cluster {
                     self.dispatch(&event, observer);
                 }
             }
-            Scheduled::FaultStarts(_) | Scheduled::OperatorStep(_) => {
-                if !self.submit_command(*event, observer) {
-                    self.send_command(*event, observer);
-                }
-            }
+            Scheduled::FaultStarts(fault) => self.on_command(Command::Start(fault), observer),
+            Scheduled::OperatorStep(fault) => self.on_command(Command::Step(fault), observer),
+            Scheduled::Committed(command) => self.run_command(command, observer),
             Scheduled::FaultEnds(fault) => {
                 self.environment.monitor.expect_backlog_peak();
                 self.injector(observer).on_scheduled_end(fault);
             }
-            Scheduled::Raft(member) => self.on_member_timer(member, observer),
-            Scheduled::StartRaft(broker, process) => self.start_replica(broker, process, observer),
+            Scheduled::Raft(member) => self.quorum(observer).on_member_timer(member),
+            Scheduled::StartRaft(broker, process) => {
+                self.quorum(observer).start_replica(broker, process)
+            }
             Scheduled::CheckQuorum => self.check_quorum(observer),
             Scheduled::AwaitMessage(fault) => self.injector(observer).await_message(fault),
             Scheduled::Flush(fault) => self.faults.flush(fault, &self.brokers),

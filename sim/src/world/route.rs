@@ -118,7 +118,7 @@ impl Cluster {
                     is_request,
                     message: take(),
                 };
-                self.on_voter_link(envelope, observer);
+                self.quorum(observer).on_voter_link(envelope);
             }
             Peer::Producer(index) if !is_request => {
                 let message = take();

@@ -143,8 +143,8 @@ impl Cluster {
     /// Whether nothing is left to wait for, apart from the records of producers.
     fn is_settled(&self, now: SimTime) -> bool {
         let waits_for_node = self.faults.is_operating()
-            || self.waits_for_voters()
-            || self.awaits_commit()
+            || self.voters.are_awaited()
+            || self.voters.await_commit(&self.controller)
             || self.stopping_broker().is_some()
             || self.silent_broker(self.spec.end_of_load()).is_some();
 
@@ -154,7 +154,7 @@ impl Cluster {
 
     /// Returns the partitions, readers and brokers that the run still waits for.
     fn unsettled(&self) -> impl Iterator<Item = CutShort> {
-        let quorum = self.lacks_majority().then_some(CutShort::NoMajority);
+        let quorum = self.voters.lacks_majority().then_some(CutShort::NoMajority);
         quorum
             .into_iter()
             .chain(self.unsettled_partitions())

@@ -54,14 +54,16 @@ impl Readers {
             | "eligible.leader.replicas.enable"
             | "leader.imbalance.check.interval.seconds"
             | "leader.imbalance.per.broker.percentage"
+            | "metadata.max.idle.interval.ms"
             | "unclean.leader.election.enable"
             | "unclean.leader.election.interval.ms" => Readers::Controllers,
             FACTOR
             | "controller.quorum.request.timeout.ms"
             | "controller.quorum.retry.backoff.ms" => Readers::Both,
-            ELR | "follower.replication.throttled.rate" | "leader.replication.throttled.rate" => {
-                Readers::NoFile
-            }
+            ELR
+            | "kraft.version"
+            | "follower.replication.throttled.rate"
+            | "leader.replication.throttled.rate" => Readers::NoFile,
             _ if is_setting_of("group", name) && !is_setting_of(BROKER, name) => Readers::NoFile,
             _ => Readers::Brokers,
         }

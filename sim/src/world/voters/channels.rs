@@ -8,9 +8,8 @@
 //! Heartbeats find that out within seconds. But the channel for AlterPartition is idle while no ISR changes, so the
 //! next change can wait for 30 s, any time after the failover.
 
-use super::super::Cluster;
+use super::Quorum;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::Observer;
 use crate::hardware::network::{Envelope, next_syn};
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::controller::kraft::ControllerError;
@@ -112,14 +111,9 @@ impl Channel {
     }
 }
 
-impl Cluster {
+impl Quorum<'_> {
     /// Takes a request from a broker's process. One that replaces a request means that the latter has timed out.
-    pub(in crate::world) fn send_to_voter(
-        &mut self,
-        broker: BrokerIndex,
-        message: Message,
-        observer: &mut dyn Observer,
-    ) {
+    pub(crate) fn send_to_voter(&mut self, broker: BrokerIndex, message: Message) {
         let (kind, _) = message
             .body
             .controller_call()
@@ -128,7 +122,7 @@ impl Cluster {
             return;
         }
 
-        let now = self.now();
+        let now = self.now;
         let leader = self.leader_for(broker);
         let request = Pending {
             message,
@@ -147,7 +141,7 @@ impl Cluster {
         if channel.request.replace(request).is_some() {
             channel.disconnect(leader, now);
         }
-        self.poll_channels(broker, observer);
+        self.poll_channels(broker);
         self.set_member_timer(self.voters.channels[broker].member);
     }
 
@@ -157,9 +151,8 @@ impl Cluster {
         broker: BrokerIndex,
         voter: RaftId,
         response: Message,
-        observer: &mut dyn Observer,
     ) {
-        let now = self.now();
+        let now = self.now;
         let leader = self.leader_for(broker);
         let call = response
             .body
@@ -175,19 +168,19 @@ impl Cluster {
             Body::NotController(_) if is_awaited => channel.disconnect(leader, now),
             _ if is_awaited => {
                 channel.request = None;
-                self.pass_to_broker(broker, response, observer);
+                self.pass_to_broker(broker, response);
             }
             // The broker decides whether a late handshake counts.
-            Body::ApiVersionsResponse(_) => self.pass_to_broker(broker, response, observer),
+            Body::ApiVersionsResponse(_) => self.pass_to_broker(broker, response),
             _ => {}
         }
-        self.poll_channels(broker, observer);
+        self.poll_channels(broker);
         self.set_member_timer(self.voters.channels[broker].member);
     }
 
     /// Looks up the missing addresses, ends the requests that have timed out, and sends those that are due.
-    pub(super) fn poll_channels(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
-        let now = self.now();
+    pub(super) fn poll_channels(&mut self, broker: BrokerIndex) {
+        let now = self.now;
         let channels = &self.voters.channels[broker];
         let has_work = channels.lacks_address() || channels.next_timeout() <= now;
         if has_work && !self.environment.machines[broker].is_paused() {
@@ -200,23 +193,17 @@ impl Cluster {
                     .take_if(|request| request.times_out_at <= now)
                 {
                     channel.disconnect(leader, now);
-                    self.fail_request(broker, expired.message, observer);
+                    self.fail_request(broker, expired.message);
                 }
-                self.send_pending(broker, index, leader, observer);
+                self.send_pending(broker, index, leader);
             }
         }
-        self.report_wait(broker, observer);
+        self.report_wait(broker);
     }
 
     /// Sends the request of a channel if it is due, and a connection is open or can be opened.
-    fn send_pending(
-        &mut self,
-        broker: BrokerIndex,
-        index: usize,
-        leader: Option<RaftId>,
-        observer: &mut dyn Observer,
-    ) {
-        let now = self.now();
+    fn send_pending(&mut self, broker: BrokerIndex, index: usize, leader: Option<RaftId>) {
+        let now = self.now;
         let channel = &mut self.voters.channels[broker].all[index];
         let (Some(voter), Some(request)) = (channel.address, &mut channel.request) else {
             return;
@@ -226,11 +213,7 @@ impl Cluster {
         }
 
         // The machine of a paused voter accepts a connection.
-        let Cluster {
-            environment,
-            config,
-            ..
-        } = self;
+        let (environment, config) = (&mut *self.environment, self.config);
         let link = environment.network.voter_link(broker, voter);
         if channel.open_until <= now {
             let is_powered_off = self.voters.members[usize::from(voter)].is_powered_off;
@@ -252,12 +235,12 @@ impl Cluster {
         environment.send(
             Envelope::request(link, request.message.clone()),
             now,
-            observer,
+            self.observer,
         );
     }
 
     /// Tells a broker that its request has timed out. It has its own timer for heartbeats.
-    fn fail_request(&mut self, broker: BrokerIndex, request: Message, observer: &mut dyn Observer) {
+    fn fail_request(&mut self, broker: BrokerIndex, request: Message) {
         let error = ControllerError::NotController;
         let body = match request.body {
             Body::Register(_) => Body::RegisterResponse(Err(error)),
@@ -267,17 +250,12 @@ impl Cluster {
             },
             _ => return,
         };
-        self.pass_to_broker(broker, Message { body, ..request }, observer);
+        self.pass_to_broker(broker, Message { body, ..request });
     }
 
-    fn pass_to_broker(
-        &mut self,
-        broker: BrokerIndex,
-        response: Message,
-        observer: &mut dyn Observer,
-    ) {
+    fn pass_to_broker(&mut self, broker: BrokerIndex, response: Message) {
         let envelope = Envelope::response(ConnectionId::to_controller(broker), response);
-        self.environment.send(envelope, self.now(), observer);
+        self.environment.send(envelope, self.now, self.observer);
     }
 
     /// Returns the leader that a broker's process knows.

@@ -8,14 +8,13 @@
 
 use std::collections::VecDeque;
 
-use super::super::Cluster;
+use super::{Quorum, Voters};
 use crate::engine::SimTime;
-use crate::event::Observer;
 use crate::hardware::network::Envelope;
-use crate::hardware::scheduled::Scheduled;
+use crate::hardware::scheduled::{Command, Scheduled};
 use isrlab_protocol::Offset;
 use isrlab_protocol::controller::BrokerIndex;
-use isrlab_protocol::node::{Body, ControllerStop, Message};
+use isrlab_protocol::node::{Body, ControllerNode, ControllerStop, Message};
 use isrlab_protocol::raft::{LogEnd, RaftId};
 
 /// The number of commits whose metadata offsets are kept. A broker that is further behind waits until it has caught up.
@@ -24,8 +23,7 @@ const COMMITS_KEPT: usize = 1024;
 #[derive(Clone)]
 enum Input {
     Request(BrokerIndex, Message),
-    /// An event in which an operator sends a command.
-    Command(Scheduled),
+    Command(Command),
 }
 
 /// The time in which one leader is the active controller.
@@ -78,14 +76,32 @@ impl Term {
     }
 }
 
-impl Cluster {
+impl Input {
+    fn may_write(&self, controller: &ControllerNode, at: SimTime) -> bool {
+        match self {
+            Input::Request(_, request) => controller.may_write(Some(&request.body), at),
+            Input::Command(_) => true,
+        }
+    }
+}
+
+impl Voters {
+    /// Whether an input that may change the metadata waits for its commit.
+    pub(crate) fn await_commit(&self, controller: &ControllerNode) -> bool {
+        self.term
+            .inputs
+            .iter()
+            .any(|(at, input)| input.may_write(controller, *at))
+    }
+}
+
+impl Quorum<'_> {
     /// Handles a broker's request at a voter.
     pub(super) fn on_voter_request(
         &mut self,
         voter: RaftId,
         broker: BrokerIndex,
         request: Message,
-        observer: &mut dyn Observer,
     ) {
         let call = request
             .body
@@ -106,73 +122,49 @@ impl Cluster {
         match request.body {
             Body::ApiVersions(number) if replica.is_running() => {
                 let body = Body::ApiVersionsResponse(number);
-                self.respond_from(voter, broker, Message { body, ..request }, observer)
+                self.respond_from(voter, broker, Message { body, ..request })
             }
-            _ if is_active => self.submit(Input::Request(broker, request), observer),
+            _ if is_active => self.submit(Input::Request(broker, request)),
             _ if claims_lead => {}
-            _ => self.refuse_requests(voter, observer),
+            _ => self.refuse_requests(voter),
         }
     }
 
-    /// Queues an event that sends a command to the controller. Returns `false` if it must be handled now.
-    #[cold]
-    pub(in crate::world) fn submit_command(
-        &mut self,
-        event: Scheduled,
-        observer: &mut dyn Observer,
-    ) -> bool {
-        let needs_controller = match event {
-            Scheduled::FaultStarts(fault) | Scheduled::OperatorStep(fault) => {
-                self.spec.faults[fault as usize].effect.needs_controller()
-            }
-            _ => false,
-        };
-        let waits = needs_controller && self.voters.exist() && self.voters.term.is_open;
-        if waits {
-            self.submit(Input::Command(event), observer);
+    /// Queues an event that sends a command to the controller. Returns `false` if no controller is active.
+    pub(crate) fn submit_command(&mut self, command: Command) -> bool {
+        let is_open = self.voters.term.is_open;
+        if is_open {
+            self.submit(Input::Command(command));
         }
-        waits
+        is_open
     }
 
-    /// Whether an input that may change the metadata waits for its commit.
-    pub(in crate::world) fn awaits_commit(&self) -> bool {
-        let mut inputs = self.voters.term.inputs.iter();
-        inputs.any(|(at, input)| self.may_write(input, *at))
-    }
-
-    fn may_write(&self, input: &Input, at: SimTime) -> bool {
-        match input {
-            Input::Request(_, request) => self.controller.may_write(Some(&request.body), at),
-            Input::Command(_) => true,
-        }
-    }
-
-    fn submit(&mut self, input: Input, observer: &mut dyn Observer) {
-        let now = self.now();
-        if self.may_write(&input, now) {
+    fn submit(&mut self, input: Input) {
+        let now = self.now;
+        if input.may_write(self.controller, now) {
             self.write_entry();
         }
         self.voters.term.inputs.push_back((now, input));
-        self.decide(observer);
+        self.decide();
     }
 
     fn write_entry(&mut self) {
-        let (now, voter) = (self.now(), self.voters.term.voter);
+        let (now, voter) = (self.now, self.voters.term.voter);
         self.voters.member(voter).replica.write(now);
         self.set_member_timer(voter);
     }
 
     /// Lets the active controller decide the inputs and the tasks that wait for no commit.
-    pub(in crate::world) fn decide(&mut self, observer: &mut dyn Observer) {
+    pub(crate) fn decide(&mut self) {
         let term = &self.voters.term;
         if term.is_open && !self.is_paused(&self.voters.members[usize::from(term.voter)]) {
-            self.decide_ready(observer);
-            self.record_commit(observer);
+            self.decide_ready();
+            self.record_commit();
         }
     }
 
-    fn decide_ready(&mut self, observer: &mut dyn Observer) {
-        let now = self.now();
+    fn decide_ready(&mut self) {
+        let now = self.now;
         loop {
             let term = &self.voters.term;
             let due = self
@@ -185,7 +177,7 @@ impl Cluster {
                 .front()
                 .filter(|(at, _)| due.is_none_or(|due| *at < due));
             let (at, may_write) = match (input, due) {
-                (Some((at, input)), _) => (*at, self.may_write(input, *at)),
+                (Some((at, input)), _) => (*at, input.may_write(self.controller, *at)),
                 (None, Some(due)) => (due, self.controller.may_write(None, due)),
                 (None, None) => return,
             };
@@ -210,14 +202,17 @@ impl Cluster {
 
             let (voter, is_open, is_input) = (term.voter, term.is_open, input.is_some());
             match self.voters.term.inputs.pop_front_if(|_| is_input) {
-                None => self.controller(observer, |node, cx| node.decide_tasks(at, cx)),
-                Some((_, Input::Command(event))) => self.send_command(event, observer),
+                None => self.call_controller(|node, cx| node.decide_tasks(at, cx)),
+                Some((_, Input::Command(command))) => self
+                    .environment
+                    .scheduler
+                    .schedule(now, Scheduled::Committed(command)),
                 Some((_, Input::Request(broker, request))) => {
                     let generation = request.generation;
                     let response =
-                        self.controller(observer, |node, cx| node.decide(broker, request, at, cx));
+                        self.call_controller(|node, cx| node.decide(broker, request, at, cx));
                     if let Some(body) = response.filter(|_| is_open) {
-                        self.respond_from(voter, broker, Message { generation, body }, observer);
+                        self.respond_from(voter, broker, Message { generation, body });
                     }
                 }
             }
@@ -225,7 +220,7 @@ impl Cluster {
     }
 
     /// Notes which commit has the latest metadata, and passes it to the brokers that have seen it.
-    fn record_commit(&mut self, observer: &mut dyn Observer) {
+    pub(crate) fn record_commit(&mut self) {
         let last = self.controller.state().next_offset() - 1;
         let Term {
             commits, committed, ..
@@ -238,28 +233,23 @@ impl Cluster {
         }
         commits.push_back((committed.offset, last));
         for broker in (0..self.brokers.len() as u16).map(BrokerIndex) {
-            self.pass_on_commits(broker, observer);
+            self.pass_on_commits(broker);
         }
     }
 
     /// Lets a broker get the metadata whose commit its replica has seen.
-    pub(super) fn pass_on_commits(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
+    pub(super) fn pass_on_commits(&mut self, broker: BrokerIndex) {
         let known = self.controller.committed_on(broker);
         let commits = self.voters.term.commits.iter().rev();
         let mut new = commits.take_while(|&&(_, offset)| offset > known);
         let seen = new.find(|&&(end, _)| end <= self.replica_for(broker).high_watermark());
         if let Some(&(_, offset)) = seen {
-            self.controller(observer, |node, cx| node.commit_on(broker, offset, cx));
+            self.call_controller(|node, cx| node.commit_on(broker, offset, cx));
         }
     }
 
     /// Follows up on a handler of a voter that leads, or that led `led_epoch` before it.
-    pub(super) fn follow_leader(
-        &mut self,
-        voter: RaftId,
-        led_epoch: Option<u32>,
-        observer: &mut dyn Observer,
-    ) {
+    pub(super) fn follow_leader(&mut self, voter: RaftId, led_epoch: Option<u32>) {
         let committed = self.voters.term.committed;
         let member = &mut self.voters.members[usize::from(voter)];
         let disk = member.replica.disk();
@@ -268,16 +258,16 @@ impl Cluster {
             member.lacks_commit = epoch.is_some() && !disk.log.contains(committed);
             // Late votes can elect the leader of an earlier epoch. That does no harm, unless it commits.
             if member.lacks_commit && disk.epoch >= committed.epoch {
-                self.report_metadata_loss(observer);
+                self.report_metadata_loss();
             }
             if voter == self.voters.term.voter {
-                self.end_term(observer);
+                self.end_term();
             }
-            self.refuse_requests(voter, observer);
-            self.schedule_check();
+            self.refuse_requests(voter);
+            self.environment.schedule_check();
         }
 
-        let now = self.now();
+        let now = self.now;
         let member = &self.voters.members[usize::from(voter)];
         let (end, high_watermark) = (
             member.replica.disk().log.end(),
@@ -292,15 +282,15 @@ impl Cluster {
             if high_watermark > committed.offset {
                 term.committed.offset = high_watermark;
                 term.commit(|end| end.offset <= high_watermark);
-                self.decide(observer);
+                self.decide();
             }
         } else if epoch.is_some() && high_watermark > 0 {
-            self.take_over(voter, observer);
+            self.take_over(voter);
         }
     }
 
     /// Makes a leader the active controller, once it has committed an entry of its epoch (`QuorumController.claim`).
-    fn take_over(&mut self, voter: RaftId, observer: &mut dyn Observer) {
+    fn take_over(&mut self, voter: RaftId) {
         let member = &self.voters.members[usize::from(voter)];
         let (epoch, offset) = (member.replica.disk().epoch, member.replica.high_watermark());
         let committed = self.voters.term.committed;
@@ -311,9 +301,9 @@ impl Cluster {
         }
 
         if member.lacks_commit {
-            self.report_metadata_loss(observer);
+            self.report_metadata_loss();
         }
-        self.end_term(observer);
+        self.end_term();
         let member = &mut self.voters.members[usize::from(voter)];
         let term = &mut self.voters.term;
         if std::mem::take(&mut member.lacks_commit) {
@@ -322,7 +312,7 @@ impl Cluster {
         }
         term.commit(|end| end.offset <= offset && member.replica.disk().log.contains(end));
         self.controller.reopen();
-        self.decide_ready(observer);
+        self.decide_ready();
 
         // An entry that is already open stands for no input of this term.
         let end = self.voters.replica(voter).disk().log.end();
@@ -334,65 +324,59 @@ impl Cluster {
             commits: std::mem::take(&mut self.voters.term.commits),
             ..Term::first(voter)
         };
-        self.controller(observer, |node, cx| {
+        self.call_controller(|node, cx| {
             node.stop(ControllerStop::Kill, cx);
             node.start(cx);
         });
-        self.record_commit(observer);
-        self.check_quorum(observer);
+        self.record_commit();
+        self.report_quorum();
     }
 
     /// Lets the active controller accept no more inputs. An operator's commands go to the next one, if there is one.
-    fn end_term(&mut self, observer: &mut dyn Observer) {
-        let now = self.now();
+    fn end_term(&mut self) {
+        let now = self.now;
         let term = &mut self.voters.term;
         term.is_open = false;
         term.inputs.retain(|(_, input)| match *input {
-            Input::Command(event) => {
-                self.environment.scheduler.schedule(now, event);
+            Input::Command(command) => {
+                self.environment.scheduler.schedule(now, command.into());
                 false
             }
             Input::Request(..) => true,
         });
-        self.controller(observer, |node, cx| node.stop(ControllerStop::Kill, cx));
+        self.call_controller(|node, cx| node.stop(ControllerStop::Kill, cx));
     }
 
     /// Kills the active controller, while its voter goes on. The leader takes over again with its first commit after
     /// the fault. Returns whether a controller was active.
-    pub(in crate::world) fn suspend_controller(&mut self, observer: &mut dyn Observer) -> bool {
+    pub(crate) fn suspend_controller(&mut self) -> bool {
         let was_active = self.voters.term.is_open;
-        self.end_term(observer);
-        self.refuse_requests(self.voters.term.voter, observer);
+        self.end_term();
+        self.refuse_requests(self.voters.term.voter);
         was_active
     }
 
     /// Lets the leader take over, unless a fault still suspends the controller.
-    pub(in crate::world) fn resume_controller(&mut self, observer: &mut dyn Observer) {
+    pub(crate) fn resume_controller(&mut self) {
         for voter in 0..self.voters.config.voters {
             let member = &self.voters.members[usize::from(voter)];
             if member.replica.is_leader() && !self.is_paused(member) {
-                self.follow_leader(voter, Some(member.replica.disk().epoch), observer);
+                self.follow_leader(voter, Some(member.replica.disk().epoch));
             }
         }
     }
 
     /// Lets the active controller continue after a pause of its voter.
-    pub(super) fn on_member_resumed(&mut self, id: RaftId, observer: &mut dyn Observer) {
+    pub(super) fn on_member_resumed(&mut self, id: RaftId) {
         if id == self.voters.term.voter {
-            self.voters.term.resumed_at = self.now();
-            self.decide(observer);
+            self.voters.term.resumed_at = self.now;
+            self.decide();
         }
-        self.schedule_check();
+        self.environment.schedule_check();
     }
 
     /// Sends a response, unless the broker or its next process has replaced the request.
-    fn respond_from(
-        &mut self,
-        voter: RaftId,
-        broker: BrokerIndex,
-        response: Message,
-        observer: &mut dyn Observer,
-    ) {
+    fn respond_from(&mut self, voter: RaftId, broker: BrokerIndex, response: Message) {
         let call = response
             .body
             .controller_call()
@@ -403,29 +387,23 @@ impl Cluster {
             .is_some_and(|refusal| refusal.is_same_call(&response))
         {
             unanswered.remove(&(broker, call.0));
-            self.send_from(voter, broker, response, observer);
+            self.send_from(voter, broker, response);
         }
     }
 
     /// Refuses all requests that a voter has not answered. A machine without power does that when it starts again.
-    pub(super) fn refuse_requests(&mut self, voter: RaftId, observer: &mut dyn Observer) {
+    pub(super) fn refuse_requests(&mut self, voter: RaftId) {
         let member = self.voters.member(voter);
         if !member.is_powered_off {
             for ((broker, _), refusal) in std::mem::take(&mut member.unanswered) {
-                self.send_from(voter, broker, refusal, observer);
+                self.send_from(voter, broker, refusal);
             }
         }
     }
 
-    fn send_from(
-        &mut self,
-        voter: RaftId,
-        broker: BrokerIndex,
-        message: Message,
-        observer: &mut dyn Observer,
-    ) {
+    fn send_from(&mut self, voter: RaftId, broker: BrokerIndex, message: Message) {
         let link = self.environment.network.voter_link(broker, voter);
         self.environment
-            .send(Envelope::response(link, message), self.now(), observer);
+            .send(Envelope::response(link, message), self.now, self.observer);
     }
 }

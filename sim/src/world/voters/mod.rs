@@ -5,7 +5,7 @@
 //!
 //! A broker's link to the controller then lies within its process. Its requests continue on `channels` to the voter
 //! that its own replica knows as the leader. In `decisions`, that voter commits them, and passes them to the one
-//! [`ControllerNode`](isrlab_protocol::node::ControllerNode). The broker gets the metadata up to its replica's high
+//! [`ControllerNode`]. The broker gets the metadata up to its replica's high
 //! watermark. `process` stops and starts the members, and `report` only observes.
 
 mod channels;
@@ -18,14 +18,18 @@ use std::collections::{BTreeMap, VecDeque};
 use self::channels::Channels;
 use self::decisions::Term;
 use super::Cluster;
+use crate::clients::ClientContext;
 use crate::engine::{RandomStream, SimDuration, SimTime, Streams};
 use crate::environment::Environment;
 use crate::event::{NoObserver, Observer, QuorumState};
+use crate::faults::Faults;
 use crate::hardware::network::{Envelope, Peer};
-use crate::hardware::scheduled::Scheduled;
+use crate::hardware::scheduled::{NodeId, Scheduled};
 use crate::spec::ClusterSpec;
 use isrlab_protocol::controller::BrokerIndex;
-use isrlab_protocol::node::{Body, ControllerChannel, Generation, Message};
+use isrlab_protocol::node::{
+    Arena, Body, Broker, Config, Context, ControllerChannel, ControllerNode, Generation, Message,
+};
 use isrlab_protocol::raft::{
     Content, RaftConfig, RaftContext, RaftDisk, RaftEffects, RaftId, RaftMessage, RaftReplica,
 };
@@ -176,7 +180,38 @@ impl Voters {
     }
 }
 
+/// The voters during one event, with the parts of the cluster that they act on.
+pub(super) struct Quorum<'a> {
+    now: SimTime,
+    voters: &'a mut Voters,
+    spec: &'a ClusterSpec,
+    config: &'a Config,
+    faults: &'a Faults,
+    arena: &'a mut Arena,
+    brokers: &'a mut Vec<Broker>,
+    controller: &'a mut ControllerNode,
+    environment: &'a mut Environment,
+    observer: &'a mut dyn Observer,
+}
+
 impl Cluster {
+    pub(super) fn quorum<'a>(&'a mut self, observer: &'a mut dyn Observer) -> Quorum<'a> {
+        Quorum {
+            now: self.now(),
+            voters: &mut self.voters,
+            spec: &self.spec,
+            config: &self.config,
+            faults: &self.faults,
+            arena: &mut self.arena,
+            brokers: &mut self.brokers,
+            controller: &mut self.controller,
+            environment: &mut self.environment,
+            observer,
+        }
+    }
+}
+
+impl Quorum<'_> {
     /// Starts the members as a healthy quorum at time 0.
     pub(super) fn start_voters(&mut self) {
         let leader = self.voters.term.voter;
@@ -194,7 +229,7 @@ impl Cluster {
 
     /// Handles a message that has crossed a link to a voter, in either direction. It waits if its member is blocked.
     #[inline(never)]
-    pub(super) fn on_voter_link(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
+    pub(super) fn on_voter_link(&mut self, envelope: Envelope) {
         let link = self.environment.network.link(envelope.connection);
         let broker = link.broker;
         let (client, voter) = match link.peer {
@@ -212,7 +247,7 @@ impl Cluster {
         let is_raft = matches!(envelope.message.body, Body::Raft(_));
         let member = &self.voters.members[usize::from(receiver)];
         let must_wait = match (is_raft, envelope.is_request) {
-            (true, _) => self.is_paused(member) || self.now() < member.busy_until,
+            (true, _) => self.is_paused(member) || self.now < member.busy_until,
             (false, true) => self.is_paused(member),
             (false, false) => self.environment.machines[broker].is_paused(),
         };
@@ -227,60 +262,58 @@ impl Cluster {
         }
 
         match envelope.message.body {
-            Body::Raft(message) => self.raft(receiver, observer, |replica, cx| {
+            Body::Raft(message) => self.raft(receiver, |replica, cx| {
                 replica.on_message(sender, message, cx)
             }),
-            _ if envelope.is_request => {
-                self.on_voter_request(voter, broker, envelope.message, observer)
-            }
-            _ => self.on_voter_response(broker, voter, envelope.message, observer),
+            _ if envelope.is_request => self.on_voter_request(voter, broker, envelope.message),
+            _ => self.on_voter_response(broker, voter, envelope.message),
         }
     }
 
     /// Handles a [`Scheduled::Raft`], unless an earlier one has replaced it.
     #[inline(never)]
-    pub(super) fn on_member_timer(&mut self, id: RaftId, observer: &mut dyn Observer) {
-        let now = self.now();
+    pub(super) fn on_member_timer(&mut self, id: RaftId) {
+        let now = self.now;
         let member = self.voters.member(id);
         if member.timer == now {
             member.timer = SimTime::MAX;
             let has_resumed = member.paused_until.take_if(|until| *until <= now).is_some();
-            self.wake_member(id, has_resumed, observer);
+            self.wake_member(id, has_resumed);
         }
     }
 
     /// Lets a member do all that is due. After a pause it first notices its timeouts, and then reads its messages.
-    fn wake_member(&mut self, id: RaftId, has_resumed: bool, observer: &mut dyn Observer) {
-        let now = self.now();
+    fn wake_member(&mut self, id: RaftId, has_resumed: bool) {
+        let now = self.now;
         let member = &self.voters.members[usize::from(id)];
         let broker = member.broker;
         if !self.is_paused(member) && member.busy_until <= now {
             if member.starts_at.is_some_and(|at| at <= now) {
-                self.start_member(id, observer);
+                self.start_member(id);
             } else if member.replica.next_timeout() <= now
                 && (has_resumed || member.backlog.is_empty())
             {
-                self.raft(id, observer, RaftReplica::poll);
+                self.raft(id, RaftReplica::poll);
             }
         }
         if has_resumed {
-            self.on_member_resumed(id, observer);
+            self.on_member_resumed(id);
         }
 
         for _ in 0..self.voters.member(id).backlog.len() {
             if let Some(envelope) = self.voters.member(id).backlog.pop_front() {
-                self.on_voter_link(envelope, observer);
+                self.on_voter_link(envelope);
             }
         }
         if let Some(broker) = broker {
-            self.poll_channels(broker, observer);
+            self.poll_channels(broker);
         }
         self.set_member_timer(id);
     }
 
     /// Schedules a member's next [`Scheduled::Raft`], unless an earlier one is due. A broker's pause has its own end.
     fn set_member_timer(&mut self, id: RaftId) {
-        let now = self.now();
+        let now = self.now;
         let member = &mut self.voters.members[usize::from(id)];
         let mut next = match member.paused_until {
             Some(until) => until,
@@ -309,6 +342,22 @@ impl Cluster {
         }
     }
 
+    fn call_controller<T>(
+        &mut self,
+        handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
+    ) -> T {
+        let mut cx = ClientContext {
+            now: self.now,
+            config: self.config,
+            brokers: self.brokers,
+            arena: self.arena,
+            environment: self.environment,
+            observer: self.observer,
+        };
+        cx.report(|monitor, out| monitor.before_controller(self.controller, out));
+        cx.call(NodeId::Controller, |cx| handler(self.controller, cx))
+    }
+
     fn is_paused(&self, member: &Member) -> bool {
         let machines = &self.environment.machines;
         member.paused_until.is_some()
@@ -318,12 +367,7 @@ impl Cluster {
     }
 
     /// Calls a handler of a replica, and follows up on what it has changed.
-    fn raft(
-        &mut self,
-        id: RaftId,
-        observer: &mut dyn Observer,
-        handler: impl FnOnce(&mut RaftReplica, &mut RaftContext<'_>),
-    ) {
+    fn raft(&mut self, id: RaftId, handler: impl FnOnce(&mut RaftReplica, &mut RaftContext<'_>)) {
         let replica = self.voters.replica(id);
         let was_running = replica.is_running();
         let led_epoch = replica.is_leader().then_some(replica.disk().epoch);
@@ -332,15 +376,15 @@ impl Cluster {
         let replica = self.voters.replica(id);
         let has_stopped = was_running && !replica.is_running();
         if led_epoch.is_some() || replica.is_leader() {
-            self.follow_leader(id, led_epoch, observer);
+            self.follow_leader(id, led_epoch);
         }
         if has_stopped {
-            self.on_replica_stopped(id, observer);
+            self.on_replica_stopped(id);
         }
         if let Some(broker) = self.voters.member(id).broker {
-            self.pass_on_commits(broker, observer);
+            self.pass_on_commits(broker);
             if self.voters.channels[broker].lacks_address() {
-                self.poll_channels(broker, observer);
+                self.poll_channels(broker);
             }
         }
         self.set_member_timer(id);
@@ -351,7 +395,7 @@ impl Cluster {
         id: RaftId,
         handler: impl FnOnce(&mut RaftReplica, &mut RaftContext<'_>),
     ) {
-        let now = self.now();
+        let now = self.now;
         let member = &mut self.voters.members[usize::from(id)];
         let disk_delay = match member.broker {
             Some(broker) => self.environment.machines[broker].disk_delay,

@@ -1,11 +1,23 @@
 //! Emits the events that explain the state of the quorum. They look at the whole cluster, so no member reads them.
 
-use super::super::Cluster;
-use crate::event::{Change, Evidence, Observer, QuorumState};
+use super::{Quorum, Voters};
+use crate::event::{Change, Evidence, QuorumState};
 use isrlab_protocol::controller::BrokerIndex;
 use isrlab_protocol::raft::RaftId;
 
-impl Cluster {
+impl Voters {
+    /// Whether the voters have no majority, or an ISR change waits for an old voter.
+    pub(crate) fn are_awaited(&self) -> bool {
+        let mut channels = self.channels.iter();
+        self.lacks_majority() || channels.any(|channels| channels.reported_wait.is_some())
+    }
+
+    pub(crate) fn lacks_majority(&self) -> bool {
+        matches!(self.reported, Some((QuorumState::NoMajority, _)))
+    }
+}
+
+impl Quorum<'_> {
     /// Whether a voter has started, and is not paused.
     pub(super) fn runs(&self, voter: RaftId) -> bool {
         let member = &self.voters.members[usize::from(voter)];
@@ -19,34 +31,24 @@ impl Cluster {
         let is_reached = |other| {
             !network
                 .link(network.raft_link(voter, other))
-                .is_blocked(self.now())
+                .is_blocked(self.now)
         };
         let quorum = &self.spec.quorum;
         votes(voter)
             && quorum.has_majority(|other, _| votes(other as RaftId) && is_reached(other as RaftId))
     }
 
-    /// Whether the voters have no majority, or an ISR change waits for an old voter.
-    pub(in crate::world) fn waits_for_voters(&self) -> bool {
-        let mut channels = self.voters.channels.iter();
-        self.lacks_majority() || channels.any(|channels| channels.reported_wait.is_some())
-    }
-
-    pub(in crate::world) fn lacks_majority(&self) -> bool {
-        matches!(self.voters.reported, Some((QuorumState::NoMajority, _)))
-    }
-
     /// Records that a leader lacks a committed entry. Kafka promises no recovery after that.
-    pub(super) fn report_metadata_loss(&mut self, observer: &mut dyn Observer) {
+    pub(super) fn report_metadata_loss(&mut self) {
         if !std::mem::replace(&mut self.voters.has_lost_metadata, true) {
-            observer.emit(self.now(), Evidence::DisturbanceBegan);
+            self.observer.emit(self.now, Evidence::DisturbanceBegan);
         }
     }
 
     /// Reports the state of the quorum if it has changed. "No majority" lasts until a controller is active.
-    pub(in crate::world) fn report_quorum(&mut self, observer: &mut dyn Observer) {
+    pub(crate) fn report_quorum(&mut self) {
         for broker in (0..self.brokers.len() as u16).map(BrokerIndex) {
-            self.report_wait(broker, observer);
+            self.report_wait(broker);
         }
 
         let term = &self.voters.term;
@@ -55,30 +57,33 @@ impl Cluster {
         let has_majority = (0..self.voters.config.voters).any(|voter| self.reaches_majority(voter));
         let state = if leads && self.reaches_majority(term.voter) {
             QuorumState::Active
-        } else if has_majority && !self.lacks_majority() {
+        } else if has_majority && !self.voters.lacks_majority() {
             QuorumState::Lost
         } else {
             QuorumState::NoMajority
         };
 
         // Kafka does not promise to recover without a majority.
-        let (now, voter) = (self.now(), term.voter);
-        match (self.lacks_majority(), state == QuorumState::NoMajority) {
-            (false, true) => observer.emit(now, Evidence::DisturbanceBegan),
-            (true, false) => observer.emit(now, Evidence::DisturbanceEnded),
+        let (now, voter) = (self.now, term.voter);
+        match (
+            self.voters.lacks_majority(),
+            state == QuorumState::NoMajority,
+        ) {
+            (false, true) => self.observer.emit(now, Evidence::DisturbanceBegan),
+            (true, false) => self.observer.emit(now, Evidence::DisturbanceEnded),
             (true, true) => return,
             (false, false) => {}
         }
         if self.voters.reported.replace((state, voter)) != Some((state, voter)) {
             let voter = self.spec.quorum.voters[usize::from(voter)].node.to_string();
-            observer.emit(now, Change::Controller { state, voter });
+            self.observer.emit(now, Change::Controller { state, voter });
         }
     }
 
     /// Reports that a broker's ISR change begins or ceases to wait for a silent voter that is no longer active.
     /// Kafka promises no recovery meanwhile.
-    pub(super) fn report_wait(&mut self, broker: BrokerIndex, observer: &mut dyn Observer) {
-        let now = self.now();
+    pub(super) fn report_wait(&mut self, broker: BrokerIndex) {
+        let now = self.now;
         let channels = &self.voters.channels[broker];
         let reported = channels.reported_wait;
         let is_silent = |&voter: &RaftId| {
@@ -105,14 +110,14 @@ impl Cluster {
             } else {
                 Evidence::DisturbanceEnded
             };
-            observer.emit(now, evidence);
+            self.observer.emit(now, evidence);
 
             let change = Change::OldController {
                 broker: self.spec.brokers[broker].id,
                 voter: self.spec.quorum.voters[usize::from(voter)].node.to_string(),
                 waits,
             };
-            observer.emit(now, change);
+            self.observer.emit(now, change);
         }
     }
 }
