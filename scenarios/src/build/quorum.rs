@@ -52,7 +52,7 @@ pub(super) fn apply(blueprint: &Blueprint, spec: &mut ClusterSpec) -> Result<(),
         }
 
         // If the fault lists no broker id, or has no `to`, "controller" means the site of that name. Otherwise it
-        // means whichever voter is active.
+        // means the controllers of all voters, without the links between them.
         let mut named = table.from.iter().chain(&table.to);
         let is_between_sites = !named.any(|node| matches!(node, Node::Broker(_)));
         let names_site = is_between_sites || table.to.is_empty();

@@ -480,6 +480,58 @@ fn a_broker_that_is_cut_off_from_the_controllers_broker_keeps_its_session_and_ge
     assert!(wait_s("active = 3") < 2);
 }
 
+/// Three attempts, with two backoffs of 5 s. A silent controller lets each time out after 30 s.
+#[test]
+fn a_shutdown_gives_up_a_controllers_broker_that_it_does_not_reach() {
+    let keys = "brokers = 4\ncompare = 'kafka-3.9-zk'\ncontroller.active = 1";
+    for (loss, seconds) in [
+        ("'crash', broker = 1", 10),
+        ("'partition', from = 1, to = [2, 3, 4], for = '150s'", 100),
+    ] {
+        let faults = [
+            &format!("'9s', kind = {loss}"),
+            "'10s', kind = 'shutdown', broker = 4",
+        ];
+        let shutdown = run_all(keys, &faults, 1).summary.stats.shutdown_max_ns;
+        assert_eq!(shutdown / 1_000_000_000, seconds, "{loss}");
+    }
+}
+
+#[test]
+fn an_isr_change_waits_for_a_controllers_broker_without_power() {
+    let keys = format!(
+        "{ZOOKEEPER}\nproducer = [{{ name = 'p', rate = '2/s' }}]\nsettings.replica.lag.time.max.ms = 3000"
+    );
+    let wait_s = |kind| {
+        let loss = format!("'1s', kind = '{kind}', broker = 1");
+        let faults = [&loss, "'35s', kind = 'pause', broker = 2, for = '11s'"];
+        let seen = run_all(&keys, &faults, 1);
+        seen.summary.history.outages.wait_max.as_nanos() / 1_000_000_000
+    };
+    assert!(wait_s("crash") < 5);
+    assert!(wait_s("power-loss") >= 10);
+}
+
+#[test]
+fn a_failover_outlasts_the_controllers_broker() {
+    let faults = [
+        "'5s', kind = 'controller-failover', for = '50s'",
+        "'6s', kind = 'crash', broker = 1",
+        "'7s', kind = 'crash', broker = 4",
+    ];
+    let seen = run_all(ZOOKEEPER, &faults, 1);
+    assert!(seen.elections[0] >= 55_000, "{:?}", seen.elections);
+}
+
+#[test]
+fn a_cut_from_the_controllers_broker_meets_the_records() {
+    let keys = format!("{ZOOKEEPER}\nproducer = [{{ name = 'p', rate = '2/s' }}]");
+    for to in ["[2, 3, 4]", "'controller'"] {
+        let cut = format!("'partition', from = 1, to = {to}, for = '5s'");
+        assert!(run(&keys, &cut, 1).summary.exposure.faults[0].takes_part());
+    }
+}
+
 #[test]
 fn the_seed_or_the_scenario_picks_the_controllers_broker() {
     let first = |keys: &str| {

@@ -233,7 +233,8 @@ pub struct ReplicationSettings {
     pub controller_partition_time: SimDuration,
     /// After a pause, the longest step of a leader's threads. Only in isrlab; fitted.
     ///
-    /// The threads race with an overdue check. With 0 the check wins, also in a controller.
+    /// The threads race with an overdue check. With 0 the check wins, also in a controller. It also bounds how late a
+    /// voter notices a timeout, and so decides how often votes split.
     #[serde(rename = "wake.time", with = "As::<Duration>")]
     pub wake_time: SimDuration,
     /// Random variation of constant fetch latencies and throttle backoffs. Only in isrlab; fitted.

@@ -15,11 +15,11 @@ impl Cluster {
     pub(super) fn on_controller_request(
         &mut self,
         broker: BrokerIndex,
-        mut message: Message,
+        message: Message,
         observer: &mut dyn Observer,
     ) {
         let has_zookeeper = self.config.profile.controller.has_zookeeper();
-        match &mut message.body {
+        match &message.body {
             Body::Closed if self.voters.exist() => self.quorum(observer).on_broker_stopped(broker),
             Body::Closed if self.host.is_some() => self.environment.schedule_check(),
             Body::Closed | Body::FetchMetadata(_) => {}
@@ -34,8 +34,12 @@ impl Cluster {
             }
             // A ping goes to ZooKeeper, but a request to shut down to the host.
             Body::Heartbeat { heartbeat, .. } if heartbeat.want_shut_down => {
-                heartbeat.want_shut_down =
-                    self.environment.network.cut_from_host(broker) <= self.now();
+                if let Some(wait) = self.wait_for_host((broker, message.generation)) {
+                    self.controller(observer, |node, cx| {
+                        node.on_unanswered_shutdown(broker, message, wait, cx)
+                    });
+                    return self.check_host(observer);
+                }
             }
             _ => {}
         }

@@ -1,7 +1,9 @@
 //! With ZooKeeper, the controller runs in one broker, its *host*, and fails with it (`KafkaController.elect`).
 //!
-//! It stands still while the host is paused or cannot reach ZooKeeper, and dies with the host's process. Only when the
-//! host's session has ended does another broker take over. The seed decides which one wins that race.
+//! It is silent while the host is paused, has no power or cannot reach ZooKeeper, and dies with the host's process. Only
+//! when the host's session has ended does another broker take over. The seed decides which one wins that race.
+
+use std::collections::BTreeMap;
 
 use super::Cluster;
 use crate::engine::{RandomStream, SimTime, Streams};
@@ -27,6 +29,8 @@ pub(super) struct Host {
     pub stop: Option<ControllerStop>,
     /// An earlier host that was replaced while its controller stood still.
     replaced: Option<Process>,
+    /// Since when each process has asked in vain to shut down.
+    unanswered: BTreeMap<Process, SimTime>,
     /// The state in the latest event.
     reported: Option<QuorumState>,
     /// The time of the latest [`Scheduled::CheckQuorum`] for the end of the session.
@@ -61,6 +65,7 @@ impl Cluster {
             session,
             stop: None,
             replaced,
+            unanswered: BTreeMap::new(),
             reported: None,
             checks_at: SimTime::ZERO,
             random,
@@ -82,13 +87,28 @@ impl Cluster {
             .environment
             .network
             .link(ConnectionId::to_controller(broker));
-        if !self.brokers[broker].is_running() || self.brokers[broker].incarnation() != incarnation {
+        let (process, machine) = (&self.brokers[broker], &self.environment.machines[broker]);
+        let has_ended = !process.is_running() || process.incarnation() != incarnation;
+        // A machine without power refuses nothing, so the other brokers cannot tell it from a paused one.
+        if has_ended && !machine.is_powered_off() {
             Some(ControllerStop::Kill)
-        } else if self.environment.machines[broker].is_paused() || link.is_blocked(self.now()) {
+        } else if has_ended || machine.is_paused() || link.is_blocked(self.now()) {
             Some(ControllerStop::Pause)
         } else {
             None
         }
+    }
+
+    /// Returns since when a process's requests to shut down have not reached the host, and why; `None` if they do.
+    pub(super) fn wait_for_host(&mut self, process: Process) -> Option<(SimTime, ControllerStop)> {
+        let now = self.now();
+        let is_cut_off = self.environment.network.cut_from_host(process.0) > now;
+        let host = self.host.as_mut()?;
+        let Some(obstacle) = is_cut_off.then_some(ControllerStop::Pause).or(host.stop) else {
+            host.unanswered.remove(&process);
+            return None;
+        };
+        Some((*host.unanswered.entry(process).or_insert(now), obstacle))
     }
 
     /// Stops, resumes or replaces the controller. Call it whenever a broker, a session or the network has changed.
@@ -174,8 +194,9 @@ impl Cluster {
         *host = self.host_on(winner, replaced, host.random.clone());
         self.report_host(host, observer);
         if is_paused {
-            self.controller(observer, ControllerNode::replace_expired);
-        } else {
+            self.controller(observer, ControllerNode::replace_paused);
+        }
+        if !self.faults.suspends_controller(&self.spec) {
             self.controller(observer, ControllerNode::start);
         }
         self.retry_controller();

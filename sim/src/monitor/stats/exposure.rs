@@ -110,8 +110,8 @@ pub(crate) struct Exposures {
     /// All consumers, then all share groups, then the producers of mirrors.
     reader_nodes: Vec<Node>,
     voters: Vec<Node>,
-    /// The ids of the brokers that may be the first controller of a cluster with ZooKeeper.
-    hosts: Vec<i32>,
+    /// The broker that is the first controller of a cluster with ZooKeeper, unless the seed chooses it.
+    host: Option<Node>,
     pub result: Exposure,
 }
 
@@ -176,7 +176,10 @@ impl Exposures {
             read_routes,
             reader_nodes: names.cloned().map(Node::Client).collect(),
             voters: voters.map(|voter| voter.node.clone()).collect(),
-            hosts: spec.quorum.hosts.clone(),
+            host: match spec.quorum.hosts[..] {
+                [id] => Some(Node::Broker(id)),
+                _ => None,
+            },
             result: Exposure {
                 faults: vec![FaultExposure::default(); spec.faults.len()],
                 has_offers: vec![false; partitions],
@@ -507,9 +510,7 @@ impl Exposures {
         };
         let needs_process = |broker: BrokerIndex| {
             let node = Node::Broker(tracker.ids[broker]);
-            has_replica(broker)
-                || self.voters.contains(&node)
-                || self.hosts == [tracker.ids[broker]]
+            has_replica(broker) || self.voters.contains(&node) || self.host == Some(node)
         };
         let is_running = |broker: BrokerIndex| view.brokers[broker.index()].is_running();
 
@@ -552,16 +553,18 @@ impl Exposures {
             client.is_some_and(|client| includes(client, &leader))
                 || replicas().any(|follower| includes(&follower, &leader))
         });
-        if reaches_leader || replicas().any(|replica| includes(&replica, &Node::Controller)) {
+        let mut with_session = replicas().chain(self.host.clone());
+        if reaches_leader || with_session.any(|broker| includes(&broker, &Node::Controller)) {
             return true;
         }
 
         // A fault of a broker's connections affects only those between two voters.
         let voters = &self.voters;
         let reaches_voter = |node: &Node| voters.iter().any(|voter| includes(node, voter));
+        let reaches_host = |node: &Node| self.host.iter().any(|host| includes(node, host));
         match links {
             LinkSet::Between { .. } => {
-                replicas().any(|replica| reaches_voter(&replica))
+                replicas().any(|replica| reaches_voter(&replica) || reaches_host(&replica))
                     || voters.iter().any(reaches_voter)
             }
             LinkSet::OfBrokers(_) | LinkSet::Internal => voters.iter().any(reaches_voter),

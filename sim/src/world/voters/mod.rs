@@ -255,7 +255,10 @@ impl Quorum<'_> {
             let backlog = &mut self.voters.member(receiver).backlog;
             // The sender has given up its earlier request.
             if is_raft && envelope.is_request {
-                backlog.retain(|older| older.connection != envelope.connection);
+                let is_earlier = |older: &Envelope| older.connection == envelope.connection;
+                if let Some(position) = backlog.iter().rposition(is_earlier) {
+                    backlog.remove(position);
+                }
             }
             backlog.push_back(envelope);
             return self.set_member_timer(receiver);

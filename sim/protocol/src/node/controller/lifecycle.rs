@@ -3,13 +3,13 @@
 //! With ZooKeeper, a new controller takes over if a pause outlasts the session. The old process is then a
 //! [`ReplacedController`], which can still do harm when it resumes.
 
-use super::{ControllerNode, is_for_zookeeper, latest_of_each_partition, respond};
+use super::{BACKGROUND, ControllerNode, is_for_zookeeper, latest_of_each_partition, respond};
 use crate::TimeMs;
-use crate::controller::kraft::{ControllerError, SessionRule};
+use crate::controller::kraft::{ControllerError, HeartbeatResponse, SessionRule};
 use crate::controller::{BrokerIndex, Controller, ControllerRules, PartitionIndex};
 use crate::node::{Body, Context, Generation, Message, NodeEvent, Proposal, Symptom, Timer};
 use crate::profile::Defect;
-use crate::time::SimTime;
+use crate::time::{SimDuration, SimTime};
 
 /// When a paused controller resumes, each queued heartbeat races against the check for expired broker sessions. The
 /// heartbeat loses with a probability of 1 in this number, which is fitted in `kafka/validation/races`.
@@ -133,7 +133,7 @@ impl ControllerNode {
     }
 
     /// Pauses or kills the controller of a ZooKeeper cluster together with its broker. The next controller starts only
-    /// with [`Self::replace_expired`] or [`Self::start`], because the broker's session decides when.
+    /// with [`Self::start`], because the broker's session decides when.
     pub fn stop_with_broker(&mut self, how: ControllerStop, cx: &mut Context<'_>) {
         if how == ControllerStop::Kill || self.is_active() {
             let inbox = self.phase.take_inbox();
@@ -146,6 +146,40 @@ impl ControllerNode {
         if let Phase::Paused { expires_at, .. } = &mut self.phase {
             *expires_at = None;
         }
+    }
+
+    /// Handles a ping from a broker that wants to shut down, but has reached no controller `since` some time. A dead one
+    /// refuses each attempt, and a silent one lets it time out. After the last attempt the broker stops with its roles.
+    pub fn on_unanswered_shutdown(
+        &mut self,
+        broker: BrokerIndex,
+        mut message: Message,
+        (since, obstacle): (SimTime, ControllerStop),
+        cx: &mut Context<'_>,
+    ) {
+        let attempt = match obstacle {
+            ControllerStop::Kill => SimDuration::ZERO,
+            ControllerStop::Pause => cx.config.settings.controller_socket_timeout,
+        };
+        let times = [since, SimTime::ZERO + attempt, cx.now].map(TimeMs::from);
+        if let Body::Heartbeat { number, heartbeat } = &mut message.body
+            && let Controller::ZooKeeper(zookeeper) = &mut self.state
+        {
+            heartbeat.want_shut_down = false;
+            if zookeeper.abandon_shutdown(heartbeat, times) {
+                let response = Ok(HeartbeatResponse {
+                    is_caught_up: true,
+                    is_fenced: false,
+                    in_controlled_shutdown: false,
+                    should_shut_down: true,
+                });
+                let number = *number;
+                let body = Body::HeartbeatResponse { number, response };
+                respond(broker, message.generation, body, cx);
+                return self.publish_and_run_tasks(BACKGROUND, cx.now, cx);
+            }
+        }
+        self.on_message(broker, message, cx);
     }
 
     /// Whether a paused controller has been replaced, and has not resumed yet.
@@ -162,8 +196,8 @@ impl ControllerNode {
         }
     }
 
-    /// Fails over from a paused controller whose ZooKeeper session has expired.
-    pub fn replace_expired(&mut self, cx: &mut Context<'_>) {
+    /// Gives up a paused controller whose ZooKeeper session has expired. [`Self::start`] then starts its successor.
+    pub fn replace_paused(&mut self, cx: &mut Context<'_>) {
         // Only the latest replaced controller is kept, so an earlier one must answer now.
         self.refuse_stale_requests(cx);
         self.replaced = Some(ReplacedController::Addressed {
@@ -187,7 +221,6 @@ impl ControllerNode {
             queue.unwrap_or(&mut inbox).push((broker, message));
         }
         self.phase = Phase::Dead { inbox };
-        self.start(cx);
     }
 
     /// Rewrites a message that was in flight to a broker when the controller of a ZooKeeper cluster died. A metadata

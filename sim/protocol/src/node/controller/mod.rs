@@ -386,7 +386,8 @@ impl ControllerNode {
     /// Handles a [`Timer::Controller`]: runs the tasks that are due, or replaces a paused controller.
     pub fn on_timer(&mut self, cx: &mut Context<'_>) {
         if self.phase.expires_at(cx.now) {
-            self.replace_expired(cx);
+            self.replace_paused(cx);
+            self.start(cx);
         } else if self.is_active() && self.tasks_at.is_some_and(|at| at <= cx.now) {
             self.tasks_at = None;
             self.run_tasks(cx);
