@@ -32,6 +32,7 @@ struct Seen {
     /// The nodes that have exited by themselves.
     exits: Vec<String>,
     elections: Vec<u64>,
+    stopped: Vec<(u64, i32)>,
     summary: RunSummary,
 }
 
@@ -42,6 +43,9 @@ impl Observer for Seen {
                 self.states.push(*state);
                 self.active
                     .extend((*state == Active).then(|| (at.as_millis(), voter.clone())));
+            }
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Stopped => {
+                self.stopped.push((at.as_millis(), change.broker));
             }
             Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Fenced => {
                 self.fenced.push((at.as_millis(), change.broker));
@@ -492,8 +496,9 @@ fn a_shutdown_gives_up_a_controllers_broker_that_it_does_not_reach() {
             &format!("'9s', kind = {loss}"),
             "'10s', kind = 'shutdown', broker = 4",
         ];
-        let shutdown = run_all(keys, &faults, 1).summary.stats.shutdown_max_ns;
-        assert_eq!(shutdown / 1_000_000_000, seconds, "{loss}");
+        let stopped = run_all(keys, &faults, 1).stopped;
+        let &(at_ms, broker) = stopped.last().unwrap();
+        assert_eq!((at_ms / 1_000 - 10, broker), (seconds, 4), "{loss}");
     }
 }
 

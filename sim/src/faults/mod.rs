@@ -28,7 +28,7 @@ use crate::environment::Environment;
 use crate::event::{Event, Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::OperatorCommand::CancelReassignment;
-use crate::spec::{ClusterSpec, FaultEffect};
+use crate::spec::{ClusterSpec, FailoverCause, FaultEffect};
 use crate::summary::{CutShort, RunSummary};
 use crate::view::View;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -107,6 +107,17 @@ impl Faults {
     pub(crate) fn suspends_controller(&self, spec: &ClusterSpec) -> bool {
         let mut active = self.all.iter().filter(|fault| !fault.active.is_empty());
         active.any(|fault| spec.suspends_controller(&fault.spec.effect))
+    }
+
+    /// Whether an active fault keeps any broker from becoming the controller. A pause affects only one process.
+    pub(crate) fn prevents_election(&self) -> bool {
+        let mut active = self.all.iter().filter(|fault| !fault.active.is_empty());
+        active.any(|fault| {
+            matches!(
+                fault.spec.effect,
+                FaultEffect::Controller(FailoverCause::Crash, _)
+            )
+        })
     }
 
     /// Whether an active occurrence of a fault on this broker ends at `now`.

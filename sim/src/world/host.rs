@@ -196,7 +196,7 @@ impl Cluster {
         if is_paused {
             self.controller(observer, ControllerNode::replace_paused);
         }
-        if !self.faults.suspends_controller(&self.spec) {
+        if !self.faults.prevents_election() {
             self.controller(observer, ControllerNode::start);
         }
         self.retry_controller();

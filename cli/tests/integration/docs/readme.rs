@@ -272,19 +272,30 @@ fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
     let mut runner = PageRunner::new(&[]);
     runner.follow(page);
     let text = std::fs::read_to_string(root().join(page)).unwrap();
-    for rack in ["b", "a"] {
+    let mut sweep = |rack: &str, code| {
         let options = "--properties fast.properties --seeds 1000 --strict";
         let voter = format!("--set 'controller.active=rack {rack}'");
         let command = format!("isrlab sweep zone.toml {options} {voter} --out {rack}");
-        runner.lab.run_line(&command).code(0);
+        runner.lab.run_line(&command).code(code);
         let runs = runner.lab.rows(&format!("{rack}/summary.csv"));
-        let [outage, gap] = ["unavailable_ms_max", "consumer_gap_ms_max"].map(|metric| {
+        let seconds = |metric: &str| -> Vec<f64> {
             let times_ms = runs.iter().map(|run| run[metric].parse::<f64>().unwrap());
-            times_ms.fold(0.0, f64::max) / 1_000.0
-        });
-        let row = format!("| `rack {rack}` | {outage:.1} s | {gap:.1} s |");
-        assert!(text.contains(&row), "{page} lacks {row}");
+            times_ms.map(|ms| ms / 1_000.0).collect()
+        };
+        ["unavailable_ms_max", "consumer_gap_ms_max"].map(seconds)
+    };
+    let longest = |times: &[f64]| times.iter().copied().fold(0.0, f64::max);
+
+    for times in sweep("b", 0) {
+        let claim = format!("both last {:.1} s", longest(&times));
+        assert!(text.contains(&claim), "{page} lacks {claim}");
     }
+    let [outages, gaps] = sweep("a", 1);
+    let runs = outages.iter().zip(&gaps);
+    let failed = runs.filter(|(outage, gap)| outage.max(**gap) >= 10.0);
+    let (failed, longest) = (failed.count(), longest(&outages));
+    let claim = format!("{failed} fail, with outages of up to {longest:.1} s");
+    assert!(text.contains(&claim), "{page} lacks {claim}");
 }
 
 #[test]
