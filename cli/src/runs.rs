@@ -218,7 +218,12 @@ fn observe_worst_failure(results: &PlanResults, control: Control<'_>) -> Result<
 
     set_activity("recording the worst run for the report");
     let repeat = Repeat::of(&results.plan, worst.cell, worst.worst_seed)?.with_samples();
-    let run = details(&repeat, RunLog::new(repeat.cell.layout.clone()), control)?;
+    let run = details(
+        &repeat,
+        RunLog::new(repeat.cell.layout.clone()),
+        None,
+        control,
+    )?;
     Ok(Details {
         runs: run.into_iter().collect(),
     })
@@ -263,7 +268,13 @@ impl Recorder<'_> {
                 !has_write_failed()
             };
             let run = run(&mut Tee::new(&mut log, rows), &keep_going)?;
-            Ok(run.map(|run| RunDetails::new(cell, run, log)))
+            Ok(run.map(|mut run| {
+                // Otherwise neither a table nor the report shows the waits of this run.
+                if is_kept || self.events.is_some() {
+                    run.explain_longest_waits(cell, interrupt::control());
+                }
+                RunDetails::new(cell, run, log)
+            }))
         };
         let details = match &self.events {
             Some(files) => files.write(cell, seed, run_with)?,
@@ -311,15 +322,16 @@ impl Recorder<'_> {
             let needs_writes =
                 checks.any(|total| total.cell == Some(cell) && story::needs_writes(&total.check));
             let kept = self.kept().remove(&cell);
-            if let Some(run) = kept.filter(|run| run.record.seed == seed && !needs_writes) {
-                return Ok(Some(run));
-            }
-
+            let waits = match kept.filter(|run| run.record.seed == seed) {
+                Some(run) if !needs_writes => return Ok(Some(run)),
+                run => run.map(|run| run.waits),
+            };
             let repeat = Repeat::of(self.plan, cell, seed)?.with_samples();
             let log = self.log_with_samples(&repeat.cell);
             details(
                 &repeat,
                 if needs_writes { log.with_writes() } else { log },
+                waits,
                 control,
             )
         })?;

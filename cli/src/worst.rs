@@ -4,7 +4,6 @@ use clap::Args;
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::ranking;
-use isrlab_reports::run_log::RunLog;
 use isrlab_reports::table::{Identity, WorstTable, write_checks};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::heavy_load;
@@ -15,8 +14,10 @@ use isrlab_runner::{
 use isrlab_scenarios::ByDefault;
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::event::NoObserver;
+use isrlab_sim::summary::MetricId;
+use isrlab_sim::wait::Wait;
 
-use crate::details::details;
 use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::output::Error;
 use crate::scenario::print_notes_for;
@@ -100,16 +101,24 @@ impl Report for Ranking {
     }
 }
 
-/// Repeats a run for its events, and returns the reason for its longest outage; it is empty after an interrupt.
+/// Repeats a run, and returns the reason for its longest outage; it is empty after an interrupt.
 fn find_reason(plan: &Plan, run: &RankedRun, control: Control<'_>) -> Result<Reason, RunError> {
     if control.is_stopped() {
         return Ok(Reason::default());
     }
     let repeat = Repeat::of(plan, run.cell, run.seed)?.ending_load_at(run.duration_ns);
-    let details = details(&repeat, RunLog::new(repeat.cell.layout.clone()), control)?;
-    Ok(details
-        .and_then(|details| details.main_reason())
-        .unwrap_or_default())
+    let Some(mut run) = repeat.run(&mut NoObserver, &mut |_| !control.is_stopped())? else {
+        return Ok(Reason::default());
+    };
+    let longest = Wait::behind(
+        MetricId::UnavailableMsMax,
+        None,
+        &repeat.cell.spec,
+        &run.summary,
+    );
+    run.record.checks.clear();
+    run.explain_waits(&repeat.cell, longest.into_iter().collect(), control);
+    Ok(ranking::reason(&repeat.cell, &run).unwrap_or_default())
 }
 
 /// Saves each run that the table shows or that a violated check quotes, and gives those checks their commands.

@@ -21,6 +21,7 @@ mod page;
 mod playback;
 mod profiles;
 mod source;
+mod waits;
 #[cfg(target_family = "wasm")]
 pub mod wasm;
 
@@ -416,7 +417,10 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
             });
             !control.is_stopped()
         })?;
-        Ok(run.map(|run| RunDetails::new(&cell, run, log)))
+        Ok(run.map(|mut run| {
+            run.explain_longest_waits(&cell, control);
+            RunDetails::new(&cell, run, log)
+        }))
     })?;
 
     if runs.len() < plan.cells() {
@@ -753,9 +757,9 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_has_only_earlier_causes() {
+    fn a_removal_has_only_earlier_causes() {
         let run = run("new-disk-clears-elr", &["kafka-4.1"]);
-        let causes = causes(&run, "smaller than min.insync.replicas");
+        let causes = causes(&run, "Broker 2 leaves");
         assert!(causes.ends_with(r#"at 3.000 s: \"stop-2\"."]"#), "{causes}");
     }
 
@@ -765,23 +769,15 @@ mod tests {
         let paused = run("controller-paused", "kafka-4.4");
         let fenced = causes(&paused, "is fenced");
         assert!(fenced.contains("No controller was active until 50.000 s"));
-        assert!(!causes(&paused, "waits for broker 3").contains("most of that time"));
+        assert!(causes(&paused, "Writes wait").contains("and no controller was active"));
 
         let slow = run("slow-leader", "kafka-4.4");
-        for outage in ["is not running", "no leader", "is still starting"] {
-            assert!(!causes(&slow, outage).contains("slow"), "{outage}");
-        }
         assert!(causes(&slow, "Broker 2 leaves").contains("The leader, broker 1, was slow"));
 
         let last = run("kip-966-last-replica", "kafka-3.9");
-        assert!(causes(&last, "is still starting").contains("Broker 3 started at 50.000 s"));
+        assert!(causes(&last, "Writes wait").contains("broker 3, was still starting"));
         assert!(causes(&last, "NETWORK_EXCEPTION").contains("Broker 3 stopped"));
         assert!(!causes(&last, "OUT_OF_ORDER").contains("broker 2"));
-        assert_eq!(causes(&last, "records are late"), "[]");
-
-        let late = run("kafka-15021", "kafka-3.5");
-        assert!(causes(&late, "waits for broker 3").contains("a fault at 25.000 s"));
-        assert!(!causes(&late, "records are late").contains("late-response"));
     }
 
     #[test]

@@ -9,11 +9,14 @@ use std::collections::BTreeMap;
 use isrlab_protocol::{Acks, IsrProfile};
 use isrlab_reports::figure::Extent;
 use isrlab_reports::human::capitalized;
-use isrlab_reports::narrator::{Tone, blocks_only_acks_all, explain};
-use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails, describe_outage};
+use isrlab_reports::narrator::{Tone, explain};
+use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails};
+use isrlab_reports::wait::label;
 use isrlab_runner::Plan;
 use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource, Scope};
 use isrlab_sim::spec::{ClusterSpec, FaultEffect, Impairment, Node};
+use isrlab_sim::wait::{Wait, WaitCause, WaitKind};
+use itertools::Itertools;
 use serde::Serialize;
 
 use crate::frames::{DrawnNode, Frames};
@@ -57,11 +60,11 @@ serialize_as_array!(Loss: at, partition, records);
 
 /// Something that happened in the run, as the narrator ([`explain`]) words it.
 #[derive(Serialize)]
-struct Event {
-    at: f64,
-    summary: String,
-    causes: Vec<String>,
-    tone: Tone,
+pub(crate) struct Event {
+    pub at: f64,
+    pub summary: String,
+    pub causes: Vec<String>,
+    pub tone: Tone,
 }
 
 /// The records and failed attempts of all clients in one interval.
@@ -205,7 +208,9 @@ impl Playback {
             link_states: link_states(run),
             controller_outages: controller_outages(run),
             losses: losses.collect(),
-            events: events.collect(),
+            events: events
+                .merge_by(crate::waits::events(run), |one, other| one.at <= other.at)
+                .collect(),
             frames: Frames::of_run(&run.log, &kept),
         }
     }
@@ -236,7 +241,12 @@ fn partitions(run: &RunDetails, kept: &[usize]) -> Vec<Partition> {
         Partition {
             name: partition.to_string(),
             brokers: partition.brokers.clone(),
-            history: has_history.then(|| History::of(history, has_weak_acks)),
+            history: has_history.then(|| {
+                History::of(
+                    history,
+                    outages(run, &partition.to_string(), history, has_weak_acks),
+                )
+            }),
         }
     });
     partitions.collect()
@@ -334,20 +344,51 @@ fn degradations_by_broker(run: &RunDetails, plan: &Plan) -> BTreeMap<i32, Vec<De
     by_broker
 }
 
+/// Returns the spans of a partition's outages. `has_weak_acks` says whether a producer writes to it without `acks=all`.
+fn outages(
+    run: &RunDetails,
+    name: &str,
+    history: &PartitionHistory,
+    has_weak_acks: bool,
+) -> Vec<OutageBand> {
+    let mut bands = Vec::new();
+    for outage in &history.outages {
+        let is_own = |wait: &&Wait| {
+            wait.kind == WaitKind::Outage
+                && wait.from.as_nanos() == outage.start
+                && wait.partition == name
+        };
+        let Some(wait) = run.waits.iter().find(is_own) else {
+            // Only the longest outages of a run are explained.
+            let reason = "records are late".to_owned();
+            bands.push(OutageBand {
+                from: ms(outage.start),
+                until: ms(outage.end),
+                reason,
+                is_partial: false,
+            });
+            continue;
+        };
+
+        bands.extend(wait.spans.iter().map(|span| OutageBand {
+            from: ms(span.from.as_nanos()),
+            until: ms(span.until.as_nanos()),
+            reason: label(&span.blocker),
+            is_partial: has_weak_acks
+                && span.blocker.follower.is_some()
+                && span.blocker.cause != WaitCause::NoLeader,
+        }));
+    }
+    bands
+}
+
 impl History {
-    /// Converts a history. `has_weak_acks` says whether a producer writes to the topic without `acks=all`.
-    fn of(history: &PartitionHistory, has_weak_acks: bool) -> History {
+    fn of(history: &PartitionHistory, outages: Vec<OutageBand>) -> History {
         let isr = history.isr.iter().map(|steps| {
             steps
                 .iter()
                 .map(|&(at, is_in)| (ms(at), is_in))
                 .collect::<Vec<_>>()
-        });
-        let outages = history.outages.iter().map(|outage| OutageBand {
-            from: ms(outage.from_ns),
-            until: ms(outage.until_ns),
-            reason: describe_outage(outage.reason),
-            is_partial: has_weak_acks && blocks_only_acks_all(outage.reason),
         });
         let stale_leaders = history.stale_leaders.iter().map(|leader| StaleLeader {
             from: ms(leader.from_ns),
@@ -362,7 +403,7 @@ impl History {
                 .map(|&(at, leader)| (ms(at), leader))
                 .collect(),
             stale_leaders: stale_leaders.collect(),
-            outages: outages.collect(),
+            outages,
             isr: isr.collect(),
         }
     }

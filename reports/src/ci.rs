@@ -29,11 +29,12 @@ pub fn check_json(total: &CheckTotal) -> Value {
         fields.remove("result");
     }
     check["status"] = json!(total.check.status);
-    if let Some(explanation) = &total.check.explanation {
-        check["explanation"] = json!(explanation);
-    }
-
     let mut fields = json!(total);
+    for name in ["explanation", "wait", "restarted_by", "size_limits"] {
+        if let Some(value) = fields["check"].get_mut(name) {
+            check[name] = value.take();
+        }
+    }
     fields["check"] = check;
     fields
 }

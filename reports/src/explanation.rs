@@ -36,13 +36,15 @@ pub(crate) enum Label {
     Runs,
     /// The cause of a violation, or the reason why a check was not tested.
     Why,
+    /// The spans of the wait that gave the value. The number counts the waits of one entry.
+    Spans(usize),
     /// Another violation with the same cause.
     Also,
     /// A change that helps.
     Try,
     /// A change that did not help in every run, or that does too much harm.
     Tried,
-    /// Experiments that found nothing, in a line that names no setting.
+    /// Experiments that found nothing.
     TriedInVain,
     /// A setting that no experiment has changed.
     Untried,
@@ -57,7 +59,7 @@ impl Label {
             Label::Got => "got",
             Label::When => "when",
             Label::Runs => "runs",
-            Label::Why => "why",
+            Label::Why | Label::Spans(_) => "why",
             Label::Also => "also",
             Label::Try => "try",
             Label::Tried | Label::TriedInVain => "tried",
@@ -75,6 +77,27 @@ impl Label {
 /// Returns the advice of a check, and a line for each change that helps or one that says that none does.
 pub(crate) fn advice(check: &Check) -> Vec<(Label, String)> {
     let mut lines = Vec::new();
+    if !check.restarted_by.is_empty() {
+        let faults = listed(check.restarted_by.iter().map(|name| format!("\"{name}\"")));
+        let noun = if check.restarted_by.len() == 1 {
+            "fault"
+        } else {
+            "faults"
+        };
+        let text = format!(
+            "The {noun} {faults} restarted a mirror, which copies everything since its last flush again."
+        );
+        lines.push((Label::Why, text));
+    }
+    if !check.size_limits.is_empty() {
+        lines.push((
+            Label::Why,
+            format!(
+                "Records or batches exceeded {}.",
+                listed(&check.size_limits)
+            ),
+        ));
+    }
     if !check.advice.is_empty() && !check.is_tested() && check.excuse.is_none() {
         let explanation = check.explanation.as_ref();
         let text = match explanation.and_then(|explanation| explanation.enough_duration_s) {
@@ -202,13 +225,13 @@ fn best_attempt(attempt: &BestAttempt) -> String {
     } else {
         ""
     };
-    let seeds = if attempt.runs_failed == attempt.runs {
-        "any"
-    } else {
-        "every"
+    let result = match attempt.runs_failed {
+        0 => "and none of them failed; but they were cut short or left the check untested",
+        failed if failed == attempt.runs => "which was not enough for any seed",
+        _ => "which was not enough for every seed",
     };
     format!(
-        "{}: that changed the median from {bound}{} to {} in {}, which was not enough for {seeds} seed{}",
+        "{}: that changed the median from {bound}{} to {} in {}, {result}{}",
         describe(&attempt.change),
         wording::measured_value(&attempt.before),
         wording::measured_value(&attempt.after),
@@ -257,7 +280,7 @@ fn describe(change: &RunDifference) -> String {
             };
             let yours = format!("{} ({})", value(key, from), origin(from));
             match to {
-                Some(to) if *is_lowered => format!("{key}={} instead of {yours}", to.text),
+                Some(to) if *is_lowered => format!("{key}={} instead of {yours}", value(key, to)),
                 Some(to) => format!(
                     "{key}={} ({}) instead of {yours}",
                     value(key, to),
@@ -347,18 +370,12 @@ fn without_remedy(explanation: &Explanation) -> Option<(Label, String)> {
             counted(keys.len(), "setting")
         )]
     };
-    // Beside the best attempt, or beside the rule or defect that `why` names, the others say nothing more.
-    let names_setting = (1..=NAMED_MAX).contains(&keys.len()) || !lowered.is_empty();
-    let label = if names_setting && best.is_none() && others.is_empty() {
-        Label::Tried
-    } else {
-        Label::TriedInVain
-    };
     tried.extend(lowered.into_iter().chain(others).dedup());
 
+    let alone = if tried.len() > 1 { ", each alone" } else { "" };
     let text = format!(
-        "{}, but the check did not hold in every repetition",
+        "{}{alone}, but the check did not hold in every repetition",
         listed(&tried)
     );
-    (!tried.is_empty()).then_some((label, text))
+    (!tried.is_empty()).then_some((Label::TriedInVain, text))
 }

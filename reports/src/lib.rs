@@ -43,6 +43,7 @@ pub mod table;
 mod threshold;
 pub mod trace;
 pub mod versions;
+pub mod wait;
 mod wording;
 
 pub use group::grouped;

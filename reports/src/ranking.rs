@@ -1,6 +1,6 @@
 //! The words for the rows of `isrlab worst`, which its table and its figures share.
 
-use isrlab_runner::{Explained, Plan, RankedRun, Ranking, RankingRow};
+use isrlab_runner::{Cell, Explained, FinishedRun, Plan, RankedRun, Ranking, RankingRow, Reason};
 use itertools::{Itertools, chain};
 
 use crate::human::{self, count, counted};
@@ -75,6 +75,28 @@ pub(crate) fn partition<'a>(plan: &Plan, Explained { run, reason, .. }: &'a Expl
         Some(violation) => &violation.partition,
         None => &reason.partition,
     }
+}
+
+/// Returns where and why the first explained wait of a run happened; `None` without any.
+pub fn reason(cell: &Cell, run: &FinishedRun) -> Option<Reason> {
+    let wait = run.waits.first()?;
+    let mut partitions = cell.layout.partitions.iter().zip(cell.spec.partitions());
+    let (_, partition) = partitions.find(|(name, _)| name.to_string() == wait.partition)?;
+
+    // The spans say that the broker was not running, but not that the fault had restarted it.
+    let text = if wait.is_open && run.summary.broker_timeouts > 0 {
+        "a broker gives up and exits".to_owned()
+    } else {
+        crate::wait::summary(wait)
+    };
+    Some(Reason {
+        partition: wait.partition.clone(),
+        replication: (
+            partition.replicas.len(),
+            partition.min_isr(&cell.spec.replication),
+        ),
+        text,
+    })
 }
 
 /// Gives the [`partition`], and the bug, the setting or the reason behind the harm of a run; it may be empty.

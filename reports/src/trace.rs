@@ -306,6 +306,7 @@ fn is_redundant(event: &Event<'_>) -> bool {
                 ..
             }
             | Evidence::FinalLog { .. }
+            | Evidence::TimedOut { .. }
             | Evidence::UncleanIsr(_)
             | Evidence::CandidatesChanged { .. }
             | Evidence::IntactReplica { .. }

@@ -15,6 +15,7 @@
 //! | `simulation` | runs a cluster together with its history checker |
 //! | `confirm` | tests the suspected cause of a violation, by a run with the fix |
 //! | `world` | the event loop: builds the nodes and routes their events |
+//! | [`wait`] | the waits of a run, and the causes that `world` reads for them |
 //! | `faults` | starts and ends faults, and takes the steps of operations |
 //! | `clients` | producers, mirrors and share groups |
 //! | `environment` | turns the effects of a node into scheduled events |
@@ -50,6 +51,7 @@ pub mod summary;
 mod suspects;
 mod timestamps;
 mod view;
+pub mod wait;
 mod world;
 
 pub use confirm::{Retest, needed_fixes, retest_and_lengthen};

@@ -13,6 +13,7 @@ use crate::history::{CheckerConfig, Findings, HistoryChecker, Outages, Partition
 use crate::spec::invariant::InvariantSpec;
 use crate::spec::{ClusterSpec, SpecError};
 use crate::summary::{CutShort, RunSummary};
+use crate::wait::Wait;
 use crate::world::Cluster;
 use crate::{RunEnd, RunOptions};
 
@@ -112,6 +113,22 @@ impl Simulation {
             Err(Abort::Interrupted) => Ok((RunEnd::Interrupted, summary)),
             Err(Abort::SelfCheck(failure)) => Err(failure),
         }
+    }
+
+    /// Does the run, and returns `waits` with their spans; `None` if `keep_going` interrupted it.
+    ///
+    /// An earlier run with the same specification and seed must have given the waits. This run has the same events.
+    pub fn explain(
+        mut self,
+        waits: Vec<Wait>,
+        observer: &mut dyn Observer,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Option<Vec<Wait>> {
+        self.cluster.attach_probe(waits);
+        // The earlier run has reported a failed self-check.
+        let run = self.run_once(&RunOptions::default(), observer, keep_going);
+        let is_whole = !matches!(run, Ok((end, _)) if end != RunEnd::Finished);
+        is_whole.then(|| self.cluster.detach_probe())
     }
 
     /// Repeats the run with the specification `fixed`. Returns its findings; `None` if it has no valid result.

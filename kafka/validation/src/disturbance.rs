@@ -224,7 +224,6 @@ mod tests {
                     from: SimTime::from_millis(stalled_at_ms),
                     until: SimTime::from_millis(20_000),
                     wait_max: SimDuration::from_secs(9),
-                    blocked_by: None,
                     is_unresolved: false,
                 },
             );

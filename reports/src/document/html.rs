@@ -13,6 +13,7 @@ use super::{Block, Document, Entry, Headline, Item, Mark, Section, Table, TableC
 use crate::explanation::Label;
 use crate::figure::{self, Figure};
 use crate::human::joined;
+use crate::wait::Account;
 
 /// The width in pixels of the drawing that a narrow screen gets.
 const PHONE_WIDTH: f64 = 370.0;
@@ -143,11 +144,21 @@ impl Render for Entry {
                 dd { @match (label, &self.command_on_page) {
                     (Label::Repeat, Some(command)) => (command_line("From this folder:", command)),
                     (Label::Repeat, None) => (command_line("", text)),
+                    (Label::Spans(index), _) => (wait(&self.waits[*index])),
                     _ => (inline(text)),
                 } }
             } } }
         } }
     }
+}
+
+/// Renders a wait, with a row for each span.
+pub(super) fn wait(account: &Account) -> Markup {
+    html! { div.wait {
+        p { (account.headline) ":" }
+        @for (length, clause) in &account.spans { p.span { b { (length) } " " span { (clause) } } }
+        @if !account.blame.is_empty() { p { (account.blame) } }
+    } }
 }
 
 /// The skeleton that reports and the playground share.

@@ -18,6 +18,7 @@ mod verdict;
 
 use std::path::{Path, PathBuf};
 
+use crate::wait::Account;
 use isrlab_runner::{Outcome, quoted};
 use maud::{Markup, html};
 pub use runs::{ExternalRuns, replay, replay_command, search, sweep, thresholds, worst};
@@ -189,6 +190,12 @@ impl Block {
             }
         };
         Block::Rendered(lines.collect(), markup)
+    }
+
+    /// Shows the spans of a wait, after a `title`.
+    pub(crate) fn wait(title: &str, mut account: Account) -> Self {
+        account.headline = format!("{title}: {}", account.headline);
+        Block::Rendered(text::wait_text(&account, ""), html::wait(&account))
     }
 
     /// Shows a shell command or a file for the reader to copy. `label` may be empty.

@@ -11,6 +11,7 @@ use textwrap::{Options, WordSplitter};
 use super::table::Column;
 use super::{Block, Document, Entry, Item, Section, Table};
 use crate::explanation::Label;
+use crate::wait::Account;
 
 /// The maximum line width. Only commands, names and paths may exceed it.
 pub const WIDTH: usize = 100;
@@ -103,9 +104,43 @@ fn entry_text(entry: &Entry, verbosity: Verbosity) -> String {
             .subsequent_indent(&indent)
             .break_words(false);
         out += &match label {
+            Label::Spans(index) => wait_text(&entry.waits[*index], &start),
             Label::Repeat => format!("{start}{text}\n"),
             _ => wrapped_lines(text, options).join("\n") + "\n",
         };
+    }
+    out
+}
+
+/// Renders a wait after the `start` of its first line. The lengths of its spans are aligned.
+pub(super) fn wait_text(account: &Account, start: &str) -> String {
+    let indent = " ".repeat(start.len());
+    let lines = |text: &str, first: &str, rest: &str| {
+        let options = Options::new(WIDTH)
+            .initial_indent(first)
+            .subsequent_indent(rest)
+            .break_words(false);
+        wrapped_lines(text, options).join("\n") + "\n"
+    };
+
+    // Without a label, the spans need their own indent.
+    let margin = if start.is_empty() { "  " } else { &indent };
+    let width = account
+        .spans
+        .iter()
+        .map(|(length, _)| length.chars().count())
+        .max()
+        .unwrap_or(0);
+    let mut out = lines(&format!("{}:", account.headline), start, &indent);
+    for (length, clause) in &account.spans {
+        out += &lines(
+            clause,
+            &format!("{margin}{length:>width$}  "),
+            &format!("{margin}{:width$}  ", ""),
+        );
+    }
+    if !account.blame.is_empty() {
+        out += &lines(&account.blame, margin, margin);
     }
     out
 }

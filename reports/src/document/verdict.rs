@@ -14,6 +14,7 @@ use isrlab_runner::Outcome;
 
 use crate::explanation::Label;
 use crate::human::counted;
+use crate::wait::Account;
 
 /// The status symbol in front of an entry, a list item or a table cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +67,8 @@ pub(super) struct Entry {
     pub text: String,
     /// The lines below `text`. Those with the same label keep their order.
     pub lines: Vec<(Label, String)>,
+    /// The waits of the lines with [`Label::Spans`].
+    pub waits: Vec<Account>,
     /// Replaces the line `repeat` on the page, which must not depend on the name of its folder.
     pub command_on_page: Option<String>,
 }
@@ -76,8 +79,17 @@ impl Entry {
             mark,
             text: text.into(),
             lines: Vec::new(),
+            waits: Vec::new(),
             command_on_page: None,
         }
+    }
+
+    pub(super) fn add_wait(&mut self, account: Account) {
+        self.add(
+            Label::Spans(self.waits.len()),
+            account.sentences().join(" "),
+        );
+        self.waits.push(account);
     }
 
     /// Adds a line at the place of its label, unless it is empty or the entry already has it.

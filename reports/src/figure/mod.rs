@@ -20,6 +20,7 @@ mod sweep;
 mod thresholds;
 mod timeline;
 mod timestamps;
+mod wait;
 mod worst;
 
 pub use chart::Drawing;
@@ -108,7 +109,7 @@ fn of_replay(details: &Details) -> Vec<Figure> {
         figures.len()
     };
     figures.insert(position, timeline::figure(details));
-    figures.push(latency::figure(details));
+    figures.extend([wait::figure(details), latency::figure(details)]);
     figures.into_iter().flatten().collect()
 }
 

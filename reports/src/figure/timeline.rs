@@ -42,7 +42,7 @@ impl Harm {
     fn in_runs(details: &Details, index: usize) -> impl Iterator<Item = Harm> {
         details.runs.iter().map(move |run| {
             let outages = run.partitions[index].outages.iter();
-            let outage_ns: u64 = outages.map(|outage| outage.until_ns - outage.from_ns).sum();
+            let outage_ns: u64 = outages.map(|outage| outage.end - outage.start).sum();
             Harm {
                 has_loss: run.losses(index).next().is_some(),
                 outage_magnitude: (outage_ns / 1_000_000_000).checked_ilog2(),
@@ -199,7 +199,7 @@ impl Shape {
             shrinks: history.shrinks,
             expands: history.expands,
             elections: history.elections,
-            outages: history.joined_outages().count(),
+            outages: history.outages.len(),
             first_shrink_tenth: history.first_shrink_ns.map(|at| at / (end_ns / 10).max(1)),
         }
     }
@@ -246,8 +246,9 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
         .map(|&broker| downtime::simulated(run, broker, &[STOPPED, PAUSED]))
         .collect_vec();
     let outages = partition
-        .joined_outages()
-        .map(|parts| (ms(parts[0].from_ns), ms(parts[parts.len() - 1].until_ns)));
+        .outages
+        .iter()
+        .map(|outage| (ms(outage.start), ms(outage.end)));
 
     let losses = run.losses(index).collect_vec();
 

@@ -4,11 +4,10 @@
 //! broker 1 stopped; the scenario has a fault. Each `of_*` method of [`Causes`] writes one link,
 //! and calls the method for the event before it.
 //!
-//! An *obstacle* is a state of the brokers that blocks writes, such as a stopped leader. The *ELR* is the set of
+//! The *ELR* is the set of
 //! eligible leader replicas, which have left the ISR but may still be elected. A broker is given by its `broker.id`.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
 use isrlab_protocol::controller::ControllerOperation;
 use isrlab_protocol::{IsrProfile, ProduceError};
@@ -16,23 +15,16 @@ use isrlab_scenarios::file::Fault;
 use isrlab_sim::event::BrokerChangeKind::{self, *};
 use isrlab_sim::event::{
     Allowance, Change, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
-    PartitionIndex, QuorumState, Removal, Unavailability,
+    PartitionIndex, QuorumState, Removal,
 };
 use isrlab_sim::spec::{BrokerFault, ClusterSpec, FaultEffect, Stop};
 use isrlab_sim::summary::RunSummary;
 
 use super::kafka_errors::{can_follow_from_outage, explain_produce_error};
-use crate::human::{capitalized, count, counted, duration, ms, time};
-use crate::run_log::{
-    BrokerEvent, ErrorBurst, Impact, Occurrence, PartitionHistory, Reason, RunLog, StaleLeader,
-    WriteOutage, describe_outage,
-};
+use crate::human::{count, counted, duration, ms, time};
+use crate::run_log::{ErrorBurst, Occurrence, PartitionHistory, RunLog, StaleLeader};
 
 const REASSIGNED: &str = "A reassignment changed the replicas.";
-
-/// An outage dates from the sending of its oldest record. A cause that hit this record on its way began up to this
-/// much later.
-const TRANSIT_NS: u64 = 100_000_000;
 
 /// Why a node exits after a fatal error in Raft. Only a lost disk can cause one.
 pub(super) const RAFT_ERROR: &str =
@@ -72,17 +64,12 @@ pub struct LoggedRun<'a> {
     pub summary: &'a RunSummary,
 }
 
-/// An episode with an outage, and the events of its incident.
-type OutageEpisode = (Impact, Rc<[BrokerEvent]>);
-
 /// An index of a run's events, in which causes are looked up.
 ///
 /// Each `of_*` method explains an event at the time `at`. It returns sentences, the immediate cause first.
 pub(super) struct Causes<'a> {
     pub run: LoggedRun<'a>,
     pub partitions: Vec<PartitionHistory>,
-    /// The episodes with an outage in order of time, by the partition's name.
-    outage_episodes: BTreeMap<String, Vec<OutageEpisode>>,
     /// The occurrences of each fault, by its index.
     occurrences: Vec<Vec<Occurrence>>,
     /// The elections of each partition, in order of time.
@@ -128,22 +115,11 @@ impl<'a> Causes<'a> {
         let mut causes = Causes {
             run,
             partitions: run.log.partitions(run.summary),
-            outage_episodes: BTreeMap::new(),
             occurrences: run.log.occurrences(run.spec.faults.len(), end),
             elections: vec![Vec::new(); count],
             activations: Vec::new(),
             broker_changes: BTreeMap::new(),
         };
-
-        for incident in run.log.incidents(run.spec, run.summary) {
-            let events: Rc<[BrokerEvent]> = incident.events.into();
-            for episode in incident.episodes {
-                if episode.impact.unavailable_ns > 0 {
-                    let own = causes.outage_episodes.entry(episode.partition).or_default();
-                    own.push((episode.impact, events.clone()));
-                }
-            }
-        }
 
         let mut elrs: Vec<&[i32]> = vec![&[]; count];
         for (at, change) in &run.log.changes {
@@ -473,172 +449,6 @@ impl<'a> Causes<'a> {
         }
     }
 
-    /// Returns when the broker restarted, unless it has begun to stop since.
-    fn running_since(&self, at: u64, broker: i32) -> Option<u64> {
-        let (since, kind) = self.latest(at, broker, &[Started, ShuttingDown, Stopped])?;
-        (kind == Started && since > 0).then_some(since)
-    }
-
-    /// Describes the start of a phase of an outage. A leader counts as stopped until it serves requests.
-    pub(crate) fn describe_phase(&self, partition: PartitionIndex, phase: WriteOutage) -> String {
-        let at = phase.from_ns;
-        match (phase.reason, self.leader(at, partition)) {
-            (Some(Unavailability::LeaderStopped), Some(leader))
-                if self.running_since(at, leader).is_some() =>
-            {
-                "the leader is still starting".to_owned()
-            }
-            (reason, _) => describe_outage(reason),
-        }
-    }
-
-    /// Returns the time of the step for a phase of an outage: its start, or the start of what hit its first record.
-    pub(crate) fn outage_time(&self, partition: PartitionIndex, phase: WriteOutage) -> u64 {
-        let latest = phase.until_ns.min(phase.from_ns + TRANSIT_NS);
-        let onsets = self.outage_reasons(latest, partition, phase).into_iter();
-        onsets.fold(phase.from_ns, |at, (onset, _)| at.max(onset))
-    }
-
-    /// Explains a phase of an outage: first its obstacle, then the episode's other reasons that had begun by `at`.
-    pub(crate) fn of_outage(
-        &self,
-        at: u64,
-        partition: PartitionIndex,
-        phase: WriteOutage,
-    ) -> Vec<String> {
-        let mut sentences = phase.reason.map_or_else(Vec::new, |obstacle| {
-            self.of_obstacle(phase.from_ns, partition, obstacle)
-        });
-        let reasons = self.outage_reasons(at, partition, phase).into_iter();
-        sentences.extend(reasons.map(|(_, sentence)| sentence));
-        sentences
-    }
-
-    /// Returns the onset and the sentence of each reason of the phase's episode that had begun by `at`.
-    fn outage_reasons(
-        &self,
-        at: u64,
-        partition: PartitionIndex,
-        phase: WriteOutage,
-    ) -> Vec<(u64, String)> {
-        let Some(episodes) = self
-            .outage_episodes
-            .get(&self.run.log.layout.partitions[partition].to_string())
-        else {
-            return Vec::new();
-        };
-        let begun = up_to(episodes, phase.from_ns, |(impact, _)| impact.time.start);
-        let Some((impact, events)) = begun
-            .last()
-            .filter(|(impact, _)| impact.time.contains(&phase.from_ns))
-        else {
-            return Vec::new();
-        };
-        let earlier_events: Vec<_> = events
-            .iter()
-            .copied()
-            .filter(|event| event.at_ns <= at)
-            .collect();
-
-        let explain = |reason: &Reason| match reason {
-            _ if !can_explain(reason, phase.reason) => None,
-            Reason::SlowLeaderDisk | Reason::SlowFollowerDisk(_) if !self.has_slow_disk(phase) => {
-                None
-            }
-            Reason::DuringFault(name) | Reason::NoController(name) => {
-                let index = self
-                    .run
-                    .spec
-                    .faults
-                    .iter()
-                    .position(|fault| fault.name == *name)?;
-                let occurrence = self.occurrences[index]
-                    .iter()
-                    .rfind(|occurrence| occurrence.start_ns() <= at)?;
-                let start = occurrence.start_ns();
-                let sentence = match reason {
-                    Reason::NoController(_) => format!("No controller was active (fault {name})."),
-                    _ => name_fault(name, start, at),
-                };
-                (start.max(occurrence.end_ns().saturating_sub(1)) >= phase.from_ns)
-                    .then_some((start, sentence))
-            }
-            _ => {
-                let onset = *impact.onset_ns_by_reason.get(reason)?;
-                (onset <= at).then(|| (onset, capitalized(&reason.clause(&earlier_events)) + "."))
-            }
-        };
-        impact.reasons.iter().filter_map(explain).collect()
-    }
-
-    /// Whether a fault delays a disk during the phase.
-    fn has_slow_disk(&self, phase: WriteOutage) -> bool {
-        let faults = self.run.spec.faults.iter().zip(&self.occurrences);
-        faults
-            .filter(|(fault, _)| {
-                matches!(
-                    fault.effect,
-                    FaultEffect::Brokers(_, BrokerFault::DiskDelay { .. })
-                )
-            })
-            .flat_map(|(_, occurrences)| occurrences)
-            .any(|delay| delay.start_ns() < phase.until_ns && delay.end_ns() > phase.from_ns)
-    }
-
-    /// Follows an obstacle back to the events that caused it.
-    fn of_obstacle(
-        &self,
-        at: u64,
-        partition: PartitionIndex,
-        reason: Unavailability,
-    ) -> Vec<String> {
-        match (reason, self.leader(at, partition)) {
-            (Unavailability::WaitsForFollower(broker), leader) => because(
-                format!(
-                    "With acks=all a write waits for the high watermark, \
-                     and the leader holds that back for broker {broker}."
-                ),
-                // If the follower is healthy, the leader may be the unresponsive one.
-                [broker]
-                    .into_iter()
-                    .chain(leader)
-                    .map(|id| self.of_unresponsive(at, id))
-                    .find(|sentences| !sentences.is_empty())
-                    .unwrap_or_default(),
-            ),
-            (Unavailability::ProducersRetransmit | Unavailability::FollowerRetransmits(_), _) => {
-                vec![
-                    "The network is back, but TCP has doubled its wait after each dropped packet."
-                        .to_owned(),
-                ]
-            }
-            (Unavailability::UnderMinIsr, _)
-                if self.run.spec.profile.high_watermark_frozen_below_min_isr =>
-            {
-                because(
-                    "In this version the high watermark does not advance while the ISR is too small. \
-                     A request that waits for it blocks \
-                 its connection, so producers may get no error before request.timeout.ms.",
-                    self.of_replicas(at, partition),
-                )
-            }
-            (Unavailability::UnderMinIsr, _) | (_, None) => self.of_replicas(at, partition),
-            // An unfenced broker may not have finished starting.
-            (Unavailability::LeaderStopped, Some(leader)) => {
-                let stop = self.latest(at, leader, &[Stopped]);
-                let earlier = self.of_unresponsive(stop.map_or(at, |(since, _)| since), leader);
-                match self.running_since(at, leader) {
-                    Some(since) => because(
-                        format!("Broker {leader} started at {}.", time(ms(since))),
-                        earlier,
-                    ),
-                    None => earlier,
-                }
-            }
-            (_, Some(leader)) => self.of_unresponsive(at, leader),
-        }
-    }
-
     /// Explains why the first batch of a burst failed.
     pub(crate) fn of_burst(&self, burst: &ErrorBurst) -> Vec<String> {
         let at = burst.from.as_nanos();
@@ -652,7 +462,6 @@ impl<'a> Causes<'a> {
         };
         let is_under_min = has_error(ProduceError::NotEnoughReplicas);
 
-        let is_disconnected = burst.error == Some("NETWORK_EXCEPTION");
         if let Some(name) = burst.error
             && !can_follow_from_outage(name)
         {
@@ -660,23 +469,11 @@ impl<'a> Causes<'a> {
         }
 
         // Only a period between the batch's creation and its failure can be the cause.
-        // An obstacle that matches the error is preferred, and then the one with the longest overlap.
         let overlap = |from: u64, until: u64| {
             until
                 .min(at)
                 .checked_sub(from.max(burst.created.as_nanos()))
         };
-        let outages = history
-            .obstacles
-            .iter()
-            .filter(|obstacle| overlap(obstacle.from_ns, obstacle.until_ns).is_some());
-        let outage = outages.max_by_key(|obstacle| {
-            (
-                is_under_min && obstacle.reason == Some(Unavailability::UnderMinIsr),
-                is_disconnected && blocks_all_requests(obstacle.reason),
-                overlap(obstacle.from_ns, obstacle.until_ns),
-            )
-        });
         let stale = history
             .stale_leaders
             .iter()
@@ -688,16 +485,6 @@ impl<'a> Causes<'a> {
             because(
                 format!("Broker {} still acted as the leader.", stale.broker),
                 self.of_leader(stale.from_ns, partition),
-            )
-        } else if let Some(&phase) = outage {
-            let name = &self.run.log.layout.partitions[partition];
-            let outage = self.describe_phase(partition, phase);
-            because(
-                format!(
-                    "Producers could not write to {name} from {} on: {outage}.",
-                    time(ms(phase.from_ns))
-                ),
-                self.of_outage(at, partition, phase),
             )
         } else {
             self.of_replicas(at, partition)
@@ -781,34 +568,4 @@ impl<'a> Causes<'a> {
         }
         because(sentence, earlier)
     }
-}
-
-/// Returns whether a reason of an episode can be a cause of its phase with this obstacle.
-fn can_explain(reason: &Reason, obstacle: Option<Unavailability>) -> bool {
-    use Reason::*;
-    match reason {
-        // Each obstacle has a step of its own.
-        Obstacle(_) => false,
-        _ if blocks_all_requests(obstacle) => false,
-        NoController(_) | ControllerLost | NoMajority | NoMajorityOrReplicas => true,
-        _ => obstacle != Some(Unavailability::NoLeader),
-    }
-}
-
-/// Returns whether no request of a producer reaches a running leader.
-fn blocks_all_requests(reason: Option<Unavailability>) -> bool {
-    use Unavailability::{LeaderCutOff, LeaderPaused, LeaderStopped};
-    matches!(reason, Some(LeaderStopped | LeaderPaused | LeaderCutOff))
-}
-
-/// Returns whether the leader still acknowledges writes with weaker `acks`.
-pub fn blocks_only_acks_all(reason: Option<Unavailability>) -> bool {
-    matches!(
-        reason,
-        Some(
-            Unavailability::UnderMinIsr
-                | Unavailability::WaitsForFollower(_)
-                | Unavailability::FollowerRetransmits(_)
-        )
-    )
 }

@@ -206,15 +206,10 @@ impl Timetable {
                 );
             }
             let is_last_open = findings.open_outages.contains(&partition);
-            let mut outages = history.joined_outages().peekable();
-            while let Some(phases) = outages.next() {
-                self.add(phases[0].from_ns, Kind::OutageBegins, Some(partition));
-                if outages.peek().is_some() || !is_last_open {
-                    self.add(
-                        phases[phases.len() - 1].until_ns,
-                        Kind::OutageEnds,
-                        Some(partition),
-                    );
+            for (index, outage) in history.outages.iter().enumerate() {
+                self.add(outage.start, Kind::OutageBegins, Some(partition));
+                if index + 1 < history.outages.len() || !is_last_open {
+                    self.add(outage.end, Kind::OutageEnds, Some(partition));
                 }
             }
         }

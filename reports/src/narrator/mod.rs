@@ -16,8 +16,8 @@ mod step;
 use std::collections::{BTreeMap, BTreeSet};
 
 use causes::Causes;
+pub use causes::LoggedRun;
 pub(crate) use causes::explain_timeout;
-pub use causes::{LoggedRun, blocks_only_acks_all};
 pub use difference::first_difference;
 use isrlab_runner::Plan;
 use isrlab_sim::engine::{SimDuration, SimTime};

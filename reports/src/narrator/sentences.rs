@@ -1,7 +1,7 @@
 //! Turns the events of a run into sentences, such as "broker 2 leaves the ISR". Each sentence is the [`Draft`] of one
 //! step in the explanation of the run. Its [`Weight`] decides whether a short explanation keeps the step.
 //!
-//! [`drafts`] makes one pass over each source: the changes of the cluster, notable writes, outages, produce errors, and
+//! [`drafts`] makes one pass over each source: the changes of the cluster, notable writes, stale leaders, produce errors, and
 //! the history checker's findings. To give a new [`Change`] a sentence, add an arm to `Narrator::change`.
 //!
 //! Brokers are given by their `broker.id`. The ELR is Kafka's set of eligible leader replicas (KIP-966).
@@ -21,21 +21,19 @@ use isrlab_sim::event::{
 use isrlab_sim::history::PartitionViolation;
 use itertools::Itertools;
 
-use super::causes::{Causes, LoggedRun, RAFT_ERROR, because, blocks_only_acks_all};
+use super::causes::{Causes, LoggedRun, RAFT_ERROR, because};
 use super::fault::describe_fault;
 use super::kafka_errors::explain_controller_error;
 use super::step::Actor::{Broker, Controller};
 use super::step::Weight::{Background, Key, Major, Minor, Process};
 use super::step::{Draft, Tone, Weight};
 use crate::fields::{Empty, describe, push_fields};
-use crate::human::{counted, duration, listed, ms, plural, time};
-use crate::run_log::{
-    ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, Write, WriteOutage,
-    blocks_isr_changes,
-};
+use crate::human::{counted, listed, ms, plural, time};
+use crate::run_log::{ErrorBurst, LoggedWrite, ReplicaAppend, Retry, StaleLeader, Write};
 
-/// A phase of an outage that is shorter than this gets no step, because every leader change causes a brief outage.
-const PHASE_MIN_NS: u64 = 20_000_000;
+/// A burst of errors that is shorter than this is shown without its end.
+const BURST_MIN_NS: u64 = 20_000_000;
+
 /// Similar errors or retries are reported only once if they are at most this far apart.
 const REPEAT_GAP: SimDuration = SimDuration::from_secs(5);
 /// If an ISR change takes effect more than this long after the leader proposed it, its step also gives the time of the
@@ -154,7 +152,7 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<PartitionIndex>) 
         narrator.change(*at, change);
     }
     narrator.writes();
-    narrator.outages();
+    narrator.stale_leaders();
     narrator.errors();
     narrator.incomplete_candidates();
     narrator.losses();
@@ -179,7 +177,9 @@ fn describe_stall(cause: Cause) -> &'static str {
         Cause::Defect(StuckReassignment) => {
             "the controller lists a replica as both added and removed"
         }
-        _ if blocks_isr_changes(cause) => "the leader can no longer change the ISR",
+        Cause::Defect(
+            Defect::Kafka2729 | Defect::Kafka12751 | Defect::Kafka14144 | Defect::Kafka14154,
+        ) => "the leader can no longer change the ISR",
         Cause::Defect(Kafka12996) => "a follower gives the partition up",
         Cause::Defect(Kafka16452) => "the elected broker fails to lead",
         Cause::Defect(ClearedElr | NewDiskClearsElr) => "no replica is eligible to lead any more",
@@ -369,7 +369,7 @@ impl<'a> Narrator<'a> {
                 let text = format!("the lowest min.insync.replicas in use becomes {value}");
                 self.about(partition).add(at, Minor, text);
             }
-            // `Self::outages` adds the steps for these periods, after joining adjacent periods.
+            // The waits of a run say what such a period did to clients.
             Change::Unavailable(_) => {}
             #[allow(unreachable_patterns, reason = "a new change needs no sentence")]
             _ => self.list_fields(at, change),
@@ -961,8 +961,8 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Adds steps for replaced leaders that still act as the leader, and for periods in which producers cannot write.
-    fn outages(&mut self) {
+    /// Adds steps for replaced leaders that still act as the leader.
+    fn stale_leaders(&mut self) {
         let causes = self.causes;
         for (partition, history) in PartitionIndex::enumerate(&causes.partitions) {
             self.about(partition);
@@ -981,60 +981,7 @@ impl<'a> Narrator<'a> {
                         )
                     });
             }
-
-            // Adjacent periods form one outage. A new phase starts when the reason changes.
-            for phases in history.joined_outages() {
-                for &phase in phases {
-                    self.outage_phase(partition, phase);
-                }
-
-                let began = phases[0].from_ns;
-                let ended = phases[phases.len() - 1].until_ns;
-                let is_last = history
-                    .outages
-                    .last()
-                    .is_some_and(|last| last.until_ns == ended);
-                let is_open = is_last && self.run.summary.history.open_outages.contains(&partition);
-                if !is_open {
-                    let text = format!("the outage ends after {}", duration(ms(ended - began)));
-                    self.add(SimTime::from_nanos(ended), Background, text)
-                        .tone(Tone::Good);
-                }
-            }
         }
-    }
-
-    /// Adds a step for the start of one phase of an outage, unless the phase is brief. A phase is a period in which
-    /// writes fail for the same reason.
-    fn outage_phase(&mut self, partition: PartitionIndex, phase: WriteOutage) {
-        let WriteOutage {
-            from_ns,
-            until_ns,
-            reason,
-        } = phase;
-        let length_min_ns = match reason {
-            Some(_) => PHASE_MIN_NS,
-            // The brokers' state no longer blocks writes, but producers always need some time to notice that. So report
-            // this phase only if it is as long as the scenario's threshold for an outage.
-            None => self.run.spec.outage_threshold.as_nanos(),
-        };
-        if until_ns - from_ns < length_min_ns {
-            return;
-        }
-
-        let causes = self.causes;
-        let acks = if blocks_only_acks_all(reason) {
-            " with acks=all"
-        } else {
-            ""
-        };
-        let state = causes.describe_phase(partition, phase);
-        let text = format!("producers cannot write{acks}: {state}");
-        let at = causes.outage_time(partition, phase);
-        self.add(SimTime::from_nanos(at), Background, text)
-            .tone(Tone::Bad)
-            .origin(causes.leader(from_ns, partition))
-            .because(move || causes.of_outage(at, partition, phase));
     }
 
     /// Adds steps for the errors that producers received. Bursts of the same error that are at most [`REPEAT_GAP`]
@@ -1064,7 +1011,7 @@ impl<'a> Narrator<'a> {
                 .error
                 .map_or("give up".to_owned(), |error| format!("get {error}"));
             let mut batches = plural(burst.count, "batch", "batches");
-            if (burst.until - burst.from).as_nanos() >= PHASE_MIN_NS {
+            if (burst.until - burst.from).as_nanos() >= BURST_MIN_NS {
                 batches += &format!(" until {}", time(ms(burst.until.as_nanos())));
             }
             self.add(burst.from, Background, format!("producers {outcome}"))

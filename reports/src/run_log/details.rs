@@ -8,6 +8,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::LostRecords;
 use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::{ReadAt, RunSummary};
+use isrlab_sim::wait::{Wait, WaitKind};
 
 use super::incidents::Incident;
 use super::log::RunLog;
@@ -19,6 +20,8 @@ pub struct RunDetails {
     pub record: RunRecord,
     /// The simulator's totals, and the findings of the history checker.
     pub summary: RunSummary,
+    /// The waits that were explained.
+    pub waits: Vec<Wait>,
     /// The cluster that was simulated.
     pub spec: ClusterSpec,
     /// The changes and the samples.
@@ -32,15 +35,24 @@ pub struct RunDetails {
 
 impl RunDetails {
     /// Derives the histories and incidents. `log` must have observed this run of `cell`.
-    pub fn new(cell: &Cell, FinishedRun { record, summary }: FinishedRun, log: RunLog) -> Self {
+    pub fn new(
+        cell: &Cell,
+        FinishedRun {
+            record,
+            summary,
+            waits,
+        }: FinishedRun,
+        log: RunLog,
+    ) -> Self {
         let totals = summary.at(ReadAt::EndOfLoad);
         RunDetails {
-            incidents: log.incidents(&cell.spec, &summary),
+            incidents: log.incidents(&summary, &waits),
             partitions: log.partitions(totals),
             faults: log.occurrences(cell.spec.faults.len(), totals.duration_ns),
             spec: cell.spec.clone(),
             record,
             summary,
+            waits,
             log,
         }
     }
@@ -50,35 +62,22 @@ impl RunDetails {
         self.summary.at(ReadAt::EndOfLoad)
     }
 
-    /// Returns where and why its longest outage happened; `None` without an outage.
-    pub fn main_reason(&self) -> Option<isrlab_runner::Reason> {
-        let episodes = self
-            .incidents
-            .iter()
-            .flat_map(|incident| &incident.episodes);
-        let longest = episodes.max_by_key(|episode| episode.impact.unavailable_ns)?;
-        let mut partitions = self
-            .log
-            .layout
-            .partitions
-            .iter()
-            .zip(self.spec.partitions());
-        let (_, partition) = partitions.find(|(name, _)| name.to_string() == longest.partition)?;
+    /// Returns the longest explained wait of this kind.
+    pub(crate) fn longest(&self, kind: WaitKind) -> Option<&Wait> {
+        let own = self.waits.iter().filter(|wait| wait.kind == kind);
+        own.min_by_key(|wait| std::cmp::Reverse(wait.length()))
+    }
 
-        // The other reasons are mostly from before the broker's exit, and so do not say why the outage went on.
-        let text = if longest.impact.is_open && self.summary.broker_timeouts > 0 {
-            "a broker gives up and exits".to_owned()
-        } else {
-            longest.impact.summary()
-        };
-        Some(isrlab_runner::Reason {
-            partition: longest.partition.clone(),
-            replication: (
-                partition.replicas.len(),
-                partition.min_isr(&self.spec.replication),
-            ),
-            text,
-        })
+    /// Returns the wait of the first failed limit, or else the longest outage.
+    pub(crate) fn main_wait(&self) -> Option<&Wait> {
+        let mut of_limits = self
+            .record
+            .checks
+            .iter()
+            .filter_map(|check| check.wait.as_deref());
+        of_limits
+            .find(|wait| !wait.spans.is_empty())
+            .or_else(|| self.longest(WaitKind::Outage))
     }
 
     /// Returns the losses of the partition with this index, in order of time. Some may follow the end of the load.

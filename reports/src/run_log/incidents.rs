@@ -1,7 +1,7 @@
 //! Groups what happened to clients into episodes, and episodes that are close in time into *incidents*.
 //!
-//! 1. Each burst of errors, outage, loss, duplicate and election of a partition is an [`Impact`]. `reasons.rs` finds
-//!    the reasons for each outage.
+//! 1. Each burst of errors, outage, loss, duplicate and election of a partition is an [`Impact`]. An outage has
+//!    the reasons of its [`Wait`].
 //! 2. The impacts on one partition that are at most a second apart merge into an [`Episode`].
 //! 3. The episodes of all partitions that are at most ten seconds apart form an [`Incident`], which also lists the
 //!    events of the brokers involved. For example, one crash causes an episode in each partition that the broker led.
@@ -9,15 +9,15 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::BrokerChangeKind::{Paused, Resumed, Stopped, Unfenced};
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::Timeline;
-use isrlab_sim::spec::ClusterSpec;
 use isrlab_sim::summary::RunSummary;
+use isrlab_sim::wait::{Wait, WaitKind};
 use itertools::izip;
 
-use super::episode::{BrokerEvent, Episode, Impact, Reason};
-use super::facts::{PartitionFacts, RunFacts};
+use super::episode::{BrokerEvent, Episode, Impact};
 use super::log::{BURST_GAP, RunLog};
 use super::partition::PartitionHistory;
 
@@ -66,28 +66,28 @@ impl RunLog {
     }
 
     /// Combines the log of a finished run with the history checker's findings.
-    pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
+    pub(crate) fn incidents(&self, summary: &RunSummary, waits: &[Wait]) -> Vec<Incident> {
         let partitions = self.partitions(summary);
-        let facts = RunFacts::new(self, spec, summary);
-        let mut incidents = group_episodes(self.episodes(summary, &partitions, &facts));
+        let events = self.broker_events();
+        let mut incidents = group_episodes(self.episodes(summary, &partitions, waits));
 
         let mut earliest_ns = 0;
         for incident in &mut incidents {
             let time = Impact::of(&incident.episodes).time;
-            incident.events = events_of(&facts.events, &time, earliest_ns);
+            incident.events = events_of(&events, &time, earliest_ns);
             // An incident includes the events at its end, so the next one must not list them again.
             earliest_ns = time.end + 1;
         }
-        add_recoveries(&mut incidents, &facts.events);
+        add_recoveries(&mut incidents, &events);
         incidents
     }
 
     /// Returns the episodes of all partitions with their reasons, sorted by start time.
-    fn episodes<'a>(
+    fn episodes(
         &self,
         summary: &RunSummary,
-        partitions: &'a [PartitionHistory],
-        facts: &'a RunFacts<'a>,
+        partitions: &[PartitionHistory],
+        waits: &[Wait],
     ) -> Vec<Episode> {
         let names = &self.layout.partitions;
         let timelines = &summary.history.outages.observed;
@@ -99,15 +99,34 @@ impl RunLog {
             partitions,
             names
         ) {
-            let partition = PartitionFacts {
-                run: facts,
-                index,
-                history,
+            let name = name.to_string();
+            let wait_at = |kind, time: Range<SimTime>| {
+                let mut own = waits.iter().filter(|wait| wait.partition == name);
+                own.find(|wait| wait.kind == kind && (wait.from..wait.until) == time)
             };
             let timeline = timelines.partitions.get(index.index());
             let outages = timeline.into_iter().flat_map(Timeline::listed);
-            impacts.extend(outages.map(|outage| partition.explain_outage(outage)));
-            let mut own = episodes_of(&name.to_string(), history, impacts);
+            impacts.extend(outages.map(|outage| {
+                let mut impact = Impact::during(outage.from, outage.until);
+                impact.unavailable_ns = outage.length().as_nanos();
+                impact.wait_ns = outage.wait_max.as_nanos();
+                impact.explained_by(wait_at(WaitKind::Outage, outage.from..outage.until))
+            }));
+            let mut own = episodes_of(&name, history, impacts);
+
+            let restarts = summary
+                .history
+                .copied_again
+                .range((index, 0)..=(index, usize::MAX));
+            for &(_, fault) in restarts {
+                let remark = format!("after fault {}", summary.exercised.faults[fault].0);
+                for episode in own
+                    .iter_mut()
+                    .filter(|episode| episode.impact.duplicated > 0)
+                {
+                    episode.impact.remarks.insert(remark.clone());
+                }
+            }
 
             // An outage that never ended belongs to the partition's last harmful episode.
             let last_harm = own
@@ -122,22 +141,22 @@ impl RunLog {
                 impact.is_open = summary.history.open_outages.contains(&index);
             }
 
-            for impact in consumer_waits(summary, index, &own) {
-                let mut episode = Episode::new(&name.to_string(), history, impact);
-                partition.explain_consumer_wait(&mut episode.impact);
-                episodes.push(episode);
+            for time in consumer_waits(summary, index, &own) {
+                let mut impact = Impact::during(time.start, time.end)
+                    .explained_by(wait_at(WaitKind::Consumer, time));
+                impact
+                    .remarks
+                    .insert("a consumer got no records".to_owned());
+                episodes.push(Episode::new(&name, history, impact));
             }
-            for mut episode in own {
-                partition.explain_episode(&mut episode.impact);
-                episodes.push(episode);
-            }
+            episodes.extend(own);
         }
 
         episodes.sort_by_key(|episode| episode.impact.time.start);
         if self.changes_cut_at.is_some()
             && let Some(last) = episodes.last_mut()
         {
-            last.impact.add_reason(Reason::EventLimit);
+            last.impact.remarks.insert("event limit reached".to_owned());
         }
         episodes
     }
@@ -166,7 +185,7 @@ fn consumer_waits(
     summary: &RunSummary,
     partition: PartitionIndex,
     episodes: &[Episode],
-) -> Vec<Impact> {
+) -> Vec<Range<SimTime>> {
     // A wait may stick out of its episode by this much at each end, and still count as explained.
     let slack = 2 * EPISODE_GAP_NS;
     let gaps = summary
@@ -174,19 +193,20 @@ fn consumer_waits(
         .consumer_gaps
         .listed
         .iter()
-        .filter(|(index, _)| *index == partition);
-    let waits = gaps.map(|(_, time)| Impact {
-        reasons: vec![Reason::ConsumerWaits],
-        ..Impact::during(time.start, time.end)
-    });
+        .filter(|gap| gap.partition == partition);
 
-    let is_explained = |wait: &Range<u64>| {
+    let is_explained = |wait: &Range<SimTime>| {
         episodes
             .iter()
             .map(|episode| &episode.impact.time)
-            .any(|time| time.start <= wait.start + slack && wait.end <= time.end + slack)
+            .any(|time| {
+                time.start <= wait.start.as_nanos() + slack
+                    && wait.end.as_nanos() <= time.end + slack
+            })
     };
-    waits.filter(|wait| !is_explained(&wait.time)).collect()
+    gaps.map(|gap| gap.time.clone())
+        .filter(|time| !is_explained(time))
+        .collect()
 }
 
 /// Whether the list has an event of the same kind and broker.
@@ -247,11 +267,16 @@ fn events_of(all: &[BrokerEvent], time: &Range<u64>, earliest_ns: u64) -> Vec<Br
 /// Merges the impacts on one partition with its elections.
 fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>) -> Vec<Episode> {
     // Each leader after the first was elected. An election is an impact without length or harm.
-    impacts.extend(history.leaders[1..].iter().map(|&(at, _)| Impact {
-        time: at..at,
-        ..Impact::default()
+    impacts.extend(history.leaders[1..].iter().map(|&(at, _)| {
+        let mut impact = Impact::during(SimTime::from_nanos(at), SimTime::from_nanos(at));
+        impact.remarks.extend(
+            history
+                .unclean_elections
+                .contains(&at)
+                .then(|| "unclean election".to_owned()),
+        );
+        impact
     }));
-
     impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
     let mut merged: Vec<Impact> = Vec::new();
     for impact in impacts {

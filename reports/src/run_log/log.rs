@@ -8,13 +8,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use isrlab_protocol::profile::Defect;
 use isrlab_protocol::{Offset, TimeMs};
 use isrlab_runner::layout::Layout;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{
-    Cause, Change, Event, Evidence, Interest, Observer, PartitionIndex, RecordEvent, ReplicaSample,
-    Sample, SentMessage,
+    Change, Event, Interest, Observer, PartitionIndex, RecordEvent, ReplicaSample, Sample,
+    SentMessage,
 };
 use isrlab_sim::spec::Node;
 
@@ -49,8 +48,6 @@ pub struct RunLog {
     /// The changes of partitions, brokers and faults, up to [`EVENTS_MAX`].
     pub changes: Vec<(SimTime, Change)>,
     pub(crate) bursts: Vec<ErrorBurst>,
-    /// The reports that a bug keeps the leader of a partition from changing its ISR.
-    pub(super) stuck_isrs: Vec<(SimTime, PartitionIndex, Cause)>,
     /// The time of the first event that did not fit; see [`EVENTS_MAX`].
     pub(crate) cut_at: Option<SimTime>,
     /// Like `cut_at`, but ignores `writes`, which no incident or figure needs.
@@ -137,17 +134,6 @@ pub(crate) struct ErrorBurst {
     pub count: u64,
     /// When the first of the batches was created.
     pub created: SimTime,
-    /// The number of records in the largest batch.
-    pub records_max: u32,
-}
-
-/// Returns whether a partition that this cause has stalled can no longer change its ISR.
-pub(crate) fn blocks_isr_changes(cause: Cause) -> bool {
-    use Defect::*;
-    matches!(
-        cause,
-        Cause::Defect(Kafka2729 | Kafka12751 | Kafka14144 | Kafka14154)
-    )
 }
 
 impl RunLog {
@@ -227,7 +213,6 @@ impl RunLog {
         if let Some(burst) = latest.filter(|burst| at - burst.until <= BURST_GAP) {
             burst.until = at;
             burst.count += 1;
-            burst.records_max = burst.records_max.max(batch.records);
         } else if self.admit(at, self.bursts.len()) {
             self.latest_bursts
                 .insert((partition, error), self.bursts.len());
@@ -239,7 +224,6 @@ impl RunLog {
                 until: at,
                 count: 1,
                 created,
-                records_max: batch.records,
             });
         }
     }
@@ -332,11 +316,6 @@ impl Observer for RunLog {
         match event {
             Event::Change(change) if self.admit(at, self.changes.len()) => {
                 self.changes.push((at, change.clone()))
-            }
-            &Event::Evidence(Evidence::Stalled { partition, cause })
-                if blocks_isr_changes(cause) && self.admit(at, self.stuck_isrs.len()) =>
-            {
-                self.stuck_isrs.push((at, partition, cause))
             }
             Event::Record(record) => self.add_record(at, record),
             Event::MessageSent { message, departs } => self.add_message(*departs, message),

@@ -1,19 +1,13 @@
 //! The history of each partition and fault, derived from the changes. Times are nanoseconds.
 //!
-//! An *outage* is a period in which records waited too long. An *obstacle* is a state of the brokers that blocks
-//! commits, whether or not a record waits. Obstacles divide an outage into *phases*. For example, an outage from
-//! 10 s to 20 s with a stopped leader until 19 s has two phases, and the second has no reason.
+//! An *outage* is a period in which records waited too long.
 //!
 //! A *stale* leader has been replaced, but still acts as the leader. A *slot* is the index of a replica in its
 //! partition's assignment.
 
 use std::ops::Range;
 
-use isrlab_sim::event::{
-    Change, IsrCause, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Scope,
-    Unavailability,
-};
-use isrlab_sim::history::Timeline;
+use isrlab_sim::event::{Change, IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, Scope};
 use isrlab_sim::summary::RunSummary;
 
 use super::log::RunLog;
@@ -49,16 +43,12 @@ pub struct PartitionHistory {
     pub leaders: Vec<(u64, Option<i32>)>,
     /// The times of the unclean elections.
     pub(crate) unclean_elections: Vec<u64>,
-    /// The times at which a leader removed a follower from the ISR, with the follower's id.
-    pub(super) slow_removals: Vec<(u64, i32)>,
     /// Whether the replica in each slot is in the ISR, from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
     /// The eligible leader replicas (ELR, KIP-966) from each time on, as broker ids. It is empty at first.
     pub(crate) elr: Vec<(u64, Vec<i32>)>,
-    /// The outages of the history checker, in order of time. Each is split where its reason changes.
-    pub outages: Vec<WriteOutage>,
-    /// The periods in which the brokers' state blocked commits, whether or not a record waited.
-    pub(crate) obstacles: Vec<WriteOutage>,
+    /// The outages of the history checker, in order of time.
+    pub outages: Vec<Range<u64>>,
     /// The periods with a stale leader that lasted at least 100 ms.
     pub stale_leaders: Vec<StaleLeader>,
     /// The number of replicas removed from the ISR. `expands` counts those added.
@@ -77,17 +67,6 @@ pub(super) struct ActingLeader {
     broker: i32,
     /// The time since which the broker is stale; `None` while it is the elected leader.
     stale_since: Option<u64>,
-}
-
-/// A period in which producers could not write to a partition.
-#[derive(Clone, Copy, Debug)]
-pub struct WriteOutage {
-    /// The start, in virtual time.
-    pub from_ns: u64,
-    /// The end, which is not part of it.
-    pub until_ns: u64,
-    /// The obstacle during the whole period; `None` if the brokers' state shows none.
-    pub reason: Option<Unavailability>,
 }
 
 /// A period in which a replaced leader still acted as the leader.
@@ -124,50 +103,6 @@ impl PartitionHistory {
         self.shrinks + self.expands + self.elections
     }
 
-    /// Returns the phases of the outages that begin during `time`.
-    pub(super) fn phases(&self, time: &Range<u64>) -> &[WriteOutage] {
-        let first_from = |at| self.outages.partition_point(|phase| phase.from_ns < at);
-        &self.outages[first_from(time.start)..first_from(time.end)]
-    }
-
-    /// Returns the entry of `leaders` that applies at a time.
-    pub(super) fn leadership_at(&self, at_ns: u64) -> (u64, Option<i32>) {
-        let later = self.leaders.partition_point(|&(since, _)| since <= at_ns);
-        self.leaders[..later].last().copied().unwrap_or_default()
-    }
-
-    /// Groups the outages that follow each other without a gap.
-    pub(crate) fn joined_outages(&self) -> impl Iterator<Item = &[WriteOutage]> {
-        self.outages
-            .chunk_by(|one, next| one.until_ns == next.from_ns)
-    }
-
-    /// Adds the outages, divided into phases by the obstacles that they overlap.
-    fn add_outages(&mut self, outages: &Timeline) {
-        for outage in outages.listed() {
-            let mut from_ns = outage.from.as_nanos();
-            let end_ns = outage.until.as_nanos();
-            while from_ns < end_ns {
-                let next = self
-                    .obstacles
-                    .partition_point(|obstacle| obstacle.until_ns <= from_ns);
-                let (until_ns, reason) = match self.obstacles.get(next) {
-                    Some(obstacle) if obstacle.from_ns <= from_ns => {
-                        (obstacle.until_ns.min(end_ns), obstacle.reason)
-                    }
-                    Some(obstacle) => (obstacle.from_ns.min(end_ns), None),
-                    None => (end_ns, None),
-                };
-                self.outages.push(WriteOutage {
-                    from_ns,
-                    until_ns,
-                    reason,
-                });
-                from_ns = until_ns;
-            }
-        }
-    }
-
     /// Counts a replica that joined or left the ISR.
     pub fn count(&mut self, at: Option<u64>, kind: IsrChangeKind) {
         match kind {
@@ -187,11 +122,8 @@ impl PartitionHistory {
                 isr.push((at, Some(is_in)));
             }
         }
-        for replica in &change.replicas {
+        for _ in &change.replicas {
             self.count(Some(at), change.kind);
-            if change.kind == IsrChangeKind::Shrink && replica.cause != IsrCause::Controller {
-                self.slow_removals.push((at, replica.broker));
-            }
         }
     }
 
@@ -291,9 +223,7 @@ impl RunLog {
 
         for (at, change) in &self.changes {
             let at = at.as_nanos();
-            // An obstacle is reported when it ends.
-            let began_in_time = matches!(change, Change::Unavailable(obstacle) if obstacle.from.as_nanos() < end_ns);
-            if at > end_ns && !began_in_time {
+            if at > end_ns {
                 continue;
             }
 
@@ -310,20 +240,16 @@ impl RunLog {
                     partition, new_elr, ..
                 } => all[*partition].elr.push((at, new_elr.to_vec())),
                 Change::Role(role) => all[role.partition].add_role(at, role),
-                Change::Unavailable(obstacle) => {
-                    all[obstacle.partition].obstacles.push(WriteOutage {
-                        from_ns: obstacle.from.as_nanos(),
-                        until_ns: obstacle.until.as_nanos(),
-                        reason: Some(obstacle.reason),
-                    });
-                }
                 _ => {}
             }
         }
 
         let timelines = &summary.history.outages.observed.partitions;
         for (history, outages) in all.iter_mut().zip(timelines) {
-            history.add_outages(outages);
+            let periods = outages.listed().iter();
+            history.outages = periods
+                .map(|outage| outage.from.as_nanos()..outage.until.as_nanos())
+                .collect();
         }
         for history in &mut all {
             history.finish(end_ns);

@@ -22,7 +22,9 @@ pub use write::{ShrunkFiles, Violations, write_shrunk};
 use crate::human::{self, capitalized, counted, listed};
 use crate::narrator::{Actor, LoggedRun, NarratedEvent, StoryFocus, Tone, Weight, explain};
 use crate::run_log::{Episode, RunLog};
+use crate::wait::Account;
 use crate::wording::{evidence, time_label};
+use isrlab_sim::wait::Wait;
 
 /// The number of moments in a story. A moment is a series of steps within [`SENTENCE_WINDOW`].
 const MOMENTS_MAX: usize = 40;
@@ -59,7 +61,9 @@ impl Story {
     /// of an expectation says so.
     pub fn of(
         cell: &Cell,
-        FinishedRun { record, summary }: &FinishedRun,
+        FinishedRun {
+            record, summary, ..
+        }: &FinishedRun,
         log: &RunLog,
         finding: &Finding,
         fails_without_faults: bool,
@@ -81,14 +85,15 @@ impl Story {
         } else {
             None
         };
+        let wait = check.wait.as_deref().filter(|wait| !wait.spans.is_empty());
         let partition = &match violation {
             Some(violation) => violation.partition.clone(),
             None => named_partition(scenario, run, check)
+                .or_else(|| Some(wait?.partition.clone()))
                 .or_else(|| Some(worst.as_ref()?.partition.clone()))
                 .or_else(|| most_changed_partition(run))
                 .unwrap_or_default(),
         };
-        let wait = worst.filter(|episode| episode.impact.wait_ns > 0);
 
         let steps = steps_to(run, check, partition);
         // The diagram has more steps than the text: it also shows brokers that stop and start.
@@ -96,7 +101,7 @@ impl Story {
         let (told, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
         let (headline, mut ending) = match violation {
             Some(violation) => describe_violation(check, violation),
-            None => describe_expectation(check, fails_without_faults, wait.as_ref()),
+            None => describe_expectation(check, fails_without_faults, wait),
         };
         let index = index_of(run, partition);
         ending += &other_partitions(run, index, violation);
@@ -142,7 +147,7 @@ pub fn needs_writes(check: &Check) -> bool {
 
 /// Returns the episode with the longest wait. Ties go to more lost or duplicated records, then to the longer outage.
 fn worst_episode(run: LoggedRun<'_>) -> Option<Episode> {
-    let incidents = run.log.incidents(run.spec, run.summary);
+    let incidents = run.log.incidents(run.summary, &[]);
     let episodes = incidents.into_iter().flat_map(|incident| incident.episodes);
     episodes.min_by_key(|Episode { impact, .. }| {
         let records = impact.lost.values().sum::<u64>() + impact.duplicated;
@@ -351,11 +356,11 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
     )
 }
 
-/// Returns the headline and the last paragraph. `wait` is the episode with the longest wait, if a record waited.
+/// Returns the headline and the last paragraph. `wait` gave the value, if any did.
 fn describe_expectation(
     check: &Check,
     fails_without_faults: bool,
-    wait: Option<&Episode>,
+    wait: Option<&Wait>,
 ) -> (String, String) {
     let headline = format!("The expectation \"{}\" fails", check.name);
     let results = &check.evidence;
@@ -363,14 +368,8 @@ fn describe_expectation(
     if fails_without_faults {
         ending += " It also fails without faults.";
     }
-    if let Some(Episode {
-        partition, impact, ..
-    }) = wait
-    {
-        let longest = human::duration(human::ms(impact.wait_ns));
-        let reasons = human::in_brackets("", impact.reasons.iter());
-        let bound = if impact.is_open { "at least" } else { "up to" };
-        ending += &format!(" Records for {partition} waited for {bound} {longest}{reasons}.");
+    if let Some(wait) = wait {
+        ending += &format!(" {}", capitalized(&Account::of(wait).sentences().join(" ")));
     }
     (headline, ending)
 }

@@ -15,6 +15,7 @@ mod reference;
 mod results;
 mod run;
 mod thresholds;
+mod waits;
 mod worst;
 
 pub use changes::{SerialisedChange, write_changes};

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 use super::events::{EventRow, text};
 use super::format::{Digits, MillisCell, Place, TableDefinition, as_optional_text, as_text};
+use super::waits::{WaitRow, write_waits};
 use crate::run_log::{Impact, RunDetails};
 
 /// Returns the definitions of a run's tables. Some exist only if the cluster has a feature, such as a mirror.
@@ -31,6 +32,7 @@ pub(crate) fn tables(
         TableDefinition::of::<OverviewRow>(),
         TableDefinition::of::<IncidentRow>(),
         EventRow::table(),
+        TableDefinition::of::<WaitRow<'_>>(),
         TableDefinition::of::<IsrRow<'_>>(),
         TableDefinition::of::<TimelineRow<'_>>(),
         TableDefinition::of::<LatencyRow>(),
@@ -98,7 +100,7 @@ struct IncidentRow {
     unavailable_max_ms: MillisCell,
     /// The longest wait of a record; 0 if none waited for more than a second.
     produce_wait_max_ms: MillisCell,
-    /// Why records waited: the faults, the reasons from the longest to the shortest, the settings that ended an outage, and the producers if only some waited that long. After `event limit reached`, later events may be missing.
+    /// Why records waited: the faults, the causes in `waits.csv` from the longest to the shortest, and a timer that ran for most of a wait. After `event limit reached`, later events may be missing.
     reasons: String,
     /// Failed attempts to send a batch to these partitions.
     produce_errors: u64,
@@ -502,6 +504,7 @@ fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Res
 pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
     write_latencies(rows, &run.summary.history.latency_distribution)?;
     write_overview(rows, run)?;
+    write_waits(rows, &run.waits)?;
     write_incidents(rows, run)
 }
 
@@ -545,7 +548,7 @@ fn write_incidents(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunErro
             partitions: partitions.unique().count(),
             unavailable_max_ms: MillisCell(impact.unavailable_ns),
             produce_wait_max_ms: MillisCell(impact.wait_ns),
-            reasons: impact.reasons.iter().join(";"),
+            reasons: impact.reasons().join(";"),
             produce_errors: impact.errors.values().sum(),
             produce_error_names: impact.errors.keys().join(";"),
             records_lost: impact.lost.values().sum(),

@@ -59,7 +59,7 @@ fn a_move_that_fills_a_card_names_it_and_the_other_topic() {
     let document = &report.document;
     assert_eq!(crate::lag::mark(document), Mark::Warning);
     let parts = [
-        "network of broker 1 was full",
+        "network of broker 1 was at its limit",
         "network full 2",
         "time to resync 2",
         "writes to live waited",
@@ -332,14 +332,15 @@ fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
         "replica.socket.receive.buffer.bytes = -1\nsocket.send.buffer.bytes = -1",
         "client.library = 'librdkafka'\nsend.buffer.bytes = 50000",
     );
-    let text = report.document.verbose_text();
-    let incidents = text.lines().filter(|line| line.starts_with("from "));
+    let rows = report.rows("waits.csv");
+    let full = rows
+        .iter()
+        .filter(|row| row["description"].contains("from client p to broker 3"));
+    // Broker 3 leads every third partition.
+    let remainders = full.map(|row| row["partition"].parse::<u32>().unwrap() % 3);
     assert_eq!(
-        incidents
-            .filter(|line| line.contains("while the socket"))
-            .count(),
-        1,
-        "{text}"
+        remainders.collect::<std::collections::BTreeSet<_>>(),
+        [2].into()
     );
     assert_has(&text, &["librdkafka's"]);
 }

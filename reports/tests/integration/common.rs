@@ -127,7 +127,11 @@ pub(crate) fn run(plan: &Plan) -> WrittenReport {
     };
     run_by(plan, &|cell, seed, observer| {
         let run = isrlab_runner::run(cell, seed, sampling, observer, &mut |_| true);
-        run.unwrap().unwrap()
+        let mut run = run.unwrap().unwrap();
+        if sampling == Sampling::Always {
+            run.explain_longest_waits(cell, Control::default());
+        }
+        run
     })
 }
 

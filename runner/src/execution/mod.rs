@@ -28,3 +28,4 @@ pub(crate) mod thresholds;
 mod throttle_lists;
 pub(crate) mod unused;
 mod unvalidated;
+mod waits;

@@ -33,6 +33,8 @@ pub struct FinishedRun {
     pub record: RunRecord,
     /// The simulator's totals, and the findings of the history checker.
     pub summary: RunSummary,
+    /// The waits that [`Self::explain_waits`] has explained.
+    pub waits: Vec<isrlab_sim::wait::Wait>,
 }
 
 impl FinishedRun {
@@ -60,6 +62,9 @@ impl FinishedRun {
         // The effects of an accepted violation do not cut a run short, so this needs the other checks.
         let (long_enough, longer_duration_s) = settling::observe(cell, &summary, &checks);
         checks.push(judged(long_enough));
+        checks
+            .iter_mut()
+            .for_each(|check| super::waits::add_subject(check, cell, &summary));
 
         // A bug that has blocked a partition is a suspect for its stall.
         let stalls = summary.history.violations.iter();
@@ -94,7 +99,11 @@ impl FinishedRun {
             not_validated: unvalidated::parts(&cell.spec, &summary),
             files: Vec::new(),
         };
-        FinishedRun { record, summary }
+        FinishedRun {
+            record,
+            summary,
+            waits: Vec::new(),
+        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! Relates the checks of runs with other faults to the user's own scenario. `isrlab fuzz` and `isrlab worst` share this.
 
+use std::mem::take;
+
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Expectation, Scenario};
 
@@ -25,20 +27,27 @@ pub(super) fn as_written(
     void_of: impl Fn(&Check) -> Option<Void>,
 ) -> impl Iterator<Item = Check> {
     let kept: Vec<_> = kept_expectations(scenario, profile).collect();
-    let restated = checks.into_iter().map(move |check| {
+    let restated = checks.into_iter().map(move |mut check| {
         let voided_by = void_of(&check);
         let written = check.id.expectation().and_then(|index| kept.get(index));
         if voided_by.is_none() && written.is_none() {
             return check;
         }
 
+        let (wait, restarted_by, size_limits) = (
+            check.wait.take(),
+            take(&mut check.restarted_by),
+            take(&mut check.size_limits),
+        );
         let mut observation = check.into_observation();
         observation.voided_by = voided_by;
         if let Some(written) = written {
             observation.id = CheckId::Expectation(written.index());
             observation.place = scenario.location_of(written);
         }
-        Check::new(observation, policy)
+        let mut check = Check::new(observation, policy);
+        (check.wait, check.restarted_by, check.size_limits) = (wait, restarted_by, size_limits);
+        check
     });
 
     // What `judge` found not to apply would only fill the totals with the names of random faults.

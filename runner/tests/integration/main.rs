@@ -15,3 +15,4 @@ mod parts;
 mod recovery;
 mod relations;
 mod sweep;
+mod waits;

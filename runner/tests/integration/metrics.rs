@@ -230,7 +230,7 @@ fn clusters() -> impl Strategy<Value = Case> {
     })
 }
 
-fn fuzzed(runs: u32) -> Vec<(String, Scenario)> {
+pub(crate) fn fuzzed(runs: u32) -> Vec<(String, Scenario)> {
     let mut runner = TestRunner::new(contextualize_config(config(runs)));
     let clusters = clusters();
     let cases = (0..runner.config().cases).map(|number| {
@@ -240,7 +240,7 @@ fn fuzzed(runs: u32) -> Vec<(String, Scenario)> {
     cases.collect()
 }
 
-fn built_in() -> Vec<(String, Scenario)> {
+pub(crate) fn built_in() -> Vec<(String, Scenario)> {
     let names = library().iter().map(|entry| entry.name);
     names
         .map(|name| (name.to_owned(), Scenario::from_library(name).unwrap()))

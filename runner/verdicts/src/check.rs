@@ -54,6 +54,15 @@ pub struct Check {
     /// The changes with which it holds. Only a total has them, after its runs were repeated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Box<Explanation>>,
+    /// For a failed limit: the wait that gave the value. It has spans once its run was repeated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait: Option<Box<isrlab_sim::wait::Wait>>,
+    /// For a failed limit on a mirror's duplicates: the faults that made the mirror copy records again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restarted_by: Vec<String>,
+    /// For a failed limit on failed records: the settings that refused records or batches for their size.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub size_limits: Vec<String>,
 }
 
 impl Deref for Check {
@@ -80,6 +89,9 @@ impl Check {
             outcome,
             excuse,
             explanation: None,
+            wait: None,
+            restarted_by: Vec::new(),
+            size_limits: Vec::new(),
         }
     }
 

@@ -17,7 +17,6 @@ use crate::hardware::network::Envelope;
 use crate::hardware::scheduled::Scheduled;
 use crate::monitor::Stats;
 use crate::spec::{ClusterSpec, Partitioner, TimerPhases};
-use crate::summary::WaitEnd;
 use crate::suspects::{Clue, suspected_cause};
 use isrlab_protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, ProducerTimeout, ProducerTimer, RequestKind,
@@ -64,8 +63,7 @@ struct Sockets {
     is_merged: bool,
     batch_header_bytes: u8,
     request_timeout: engine::SimDuration,
-    /// A shorter wait for a connection is not reported.
-    outage_threshold: engine::SimDuration,
+    max_block: engine::SimDuration,
     /// The link to the first broker. The links to the other brokers follow it.
     first_link: ConnectionId,
     /// The generation of the current connection to each broker.
@@ -149,7 +147,7 @@ impl ProducerApplication {
                 request_timeout: spec.settings.request_timeout,
                 is_merged: settings.arrival_is_request,
                 batch_header_bytes: settings.rules.batch_header_bytes,
-                outage_threshold: cluster.outage_threshold,
+                max_block: settings.max_block,
                 first_link,
                 generations: vec![Generation::default(); brokers],
                 random: Box::new(streams.stream(&spec.name, "connections")),
@@ -209,6 +207,16 @@ impl ProducerApplication {
         }
 
         self.schedule_arrival(cx);
+    }
+
+    pub(crate) fn writes_to(&self, partition: PartitionIndex) -> bool {
+        self.partitions.contains(&partition.0)
+    }
+
+    /// Returns its current connection to a broker.
+    pub(crate) fn socket(&self, broker: BrokerIndex) -> (ConnectionId, Generation) {
+        let link = ConnectionId(self.sockets.first_link.0 + u32::from(broker.0));
+        (link, self.sockets.generations[broker])
     }
 
     /// Whether a mirror's task drives it with [`Self::send`], and takes its callbacks.
@@ -364,13 +372,6 @@ impl ClientEffects<'_, '_> {
         }
     }
 
-    /// Adds to the run's statistics how a wait for this partition has ended.
-    fn end_wait(&mut self, partition: u32, end: WaitEnd) {
-        let now = self.cx.now;
-        self.stats()
-            .add_wait_end(PartitionIndex(partition), end, now);
-    }
-
     /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
     fn count_failure(&mut self) {
         if !self.sockets.is_of_mirror() {
@@ -446,14 +447,14 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.sockets.random.below(count as u64) as usize
     }
 
-    fn awaited_connection(&mut self, partition: u32, since: SimTime) {
-        if self.cx.now - since >= self.sockets.outage_threshold {
-            self.end_wait(partition, WaitEnd::SlowConnect);
-        }
-    }
-
-    fn timed_out(&mut self, partition: u32, setting: ProducerTimeout) {
-        self.end_wait(partition, WaitEnd::Timeout(setting));
+    fn timed_out(&mut self, partition: u32, setting: ProducerTimeout, since: SimTime) {
+        self.cx.emit(Evidence::TimedOut {
+            is_consumer: false,
+            client: self.sockets.producer,
+            partition: PartitionIndex(partition),
+            setting,
+            since,
+        });
     }
 
     fn leader_epoch_fell(&mut self, partition: u32) {
@@ -462,8 +463,6 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn missed_gap(&mut self, partition: u32) {
-        self.end_wait(partition, WaitEnd::MissedGap);
-
         let partition = self.stream(partition).partition;
         let cause = suspected_cause(Clue::MissedSequenceGap);
         self.cx.emit(Evidence::Stalled { partition, cause });
@@ -554,7 +553,8 @@ impl ProducerEffects for ClientEffects<'_, '_> {
                 error: Some(ProduceError::RequestTimedOut),
             });
         } else {
-            self.timed_out(partition, ProducerTimeout::MaxBlock);
+            let since = self.cx.now - self.sockets.max_block;
+            self.timed_out(partition, ProducerTimeout::MaxBlock, since);
         }
 
         self.complete(partition, records);

@@ -180,6 +180,19 @@ pub enum RecordEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Evidence {
+    /// A timeout of a client has ended its wait for a partition.
+    TimedOut {
+        /// Whether the client is a consumer, and not a producer.
+        is_consumer: bool,
+        /// Its index in the specification.
+        client: u32,
+        /// The partition that it waited for.
+        partition: PartitionIndex,
+        /// The timeout.
+        setting: isrlab_protocol::client::ProducerTimeout,
+        /// When the timer began to run.
+        since: crate::engine::SimTime,
+    },
     /// The producer has returned to a former leader, because it forgot the leader epoch.
     LeaderEpochFell {
         /// The producer and the partition that it writes to.

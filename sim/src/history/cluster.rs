@@ -23,6 +23,7 @@ impl HistoryChecker {
 
         match *change {
             Change::Election(election) => self.replicas(election.partition).elect(now, election),
+            Change::Isr(ref change) => self.resyncs.on_isr_change(change, now),
             Change::Role(role) if !role.leads => self.replicas(role.partition).resign(role.broker),
             Change::Role(role) if role.is_starting => self
                 .replicas(role.partition)
@@ -56,7 +57,15 @@ impl HistoryChecker {
             Change::Broker(change) if change.kind.is_exit() => {
                 self.recovery.broker_stopped(now, change.broker)
             }
-            Change::FaultStarted { .. } => self.recovery.fault_started(now),
+            Change::FaultStarted {
+                fault, ref scope, ..
+            } => {
+                if let crate::event::Scope::Reader(targets) = scope {
+                    self.mirror_faults
+                        .extend(targets.iter().map(|&target| (target, fault)));
+                }
+                self.recovery.fault_started(now)
+            }
             Change::FaultEnded { .. } => self.recovery.fault_ended(now),
             _ => {}
         }
@@ -162,7 +171,7 @@ impl HistoryChecker {
             Evidence::LeaderServes { replica, epoch } => {
                 self.lead(replica.partition, replica.broker, epoch)
             }
-            Evidence::FaultApplied { .. } => {}
+            Evidence::FaultApplied { .. } | Evidence::TimedOut { .. } => {}
         }
     }
 
@@ -197,6 +206,7 @@ impl HistoryChecker {
 
         let old = self.recovery.status(partition);
         self.findings.health.update(now, old, status);
+        self.resyncs.on_status(partition, status, now);
         self.recovery.set_status(now, partition, status);
 
         self.findings

@@ -86,6 +86,12 @@ pub struct Findings {
     pub recovery_time: Option<SimDuration>,
     /// The longest recovery so far. It is a lower bound if `recovery_time` is `None`.
     pub recovery_time_min: SimDuration,
+    /// When the trouble of that recovery ended.
+    pub healed_at: SimTime,
+    /// The periods in which any replica was out of sync, in order of time.
+    pub resyncs: Vec<super::Resync>,
+    /// The target partitions into which a mirror copied records again, each with the index of the fault before that.
+    pub copied_again: std::collections::BTreeSet<(PartitionIndex, usize)>,
     /// The totals of the cluster over time, for plots.
     pub overview: Overview,
     /// The fixed bugs, if this run repeats another to confirm a cause. Callers only get such a run
@@ -263,8 +269,10 @@ impl Findings {
             open_outages.extend(&producer.open_outages);
             outages.has_missed_failures |= producer.has_missed_failures;
             outages.is_measured |= waits.is_measured && self.outages.is_measured;
-            outages.has_application_records |= waits.wait_max.is_some();
-            outages.wait_max = outages.wait_max.max(waits.wait_max.unwrap_or_default());
+            outages.has_application_records |= waits.longest.is_some();
+            outages.wait_max = outages
+                .wait_max
+                .max(waits.longest.map(|wait| wait.length()).unwrap_or_default());
             outages.on_time_max = outages.on_time_max.max(waits.on_time_max);
             outages.observed.cluster.add_all(&waits.outages);
             for (partition, timeline) in &waits.by_partition {
@@ -494,8 +502,30 @@ pub struct ConsumerGaps {
     pub longest: SimDuration,
     /// Whether a gap has exceeded [`Self::LONG`], and has not ended.
     pub is_open: bool,
+    /// The longest gap; `None` without any.
+    pub worst: Option<ConsumerGap>,
     /// The first 1,000 gaps above [`Self::LONG`].
-    pub listed: Vec<(PartitionIndex, Range<SimTime>)>,
+    pub listed: Vec<ConsumerGap>,
+    /// The same for the consumers of mirrors, which no other field counts.
+    pub of_mirrors: Vec<ConsumerGap>,
+}
+
+/// A period in which a consumer got no records of a partition, although there were new ones.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsumerGap {
+    /// The index of the consumer in the specification.
+    pub consumer: u32,
+    /// The partition that it waited for.
+    pub partition: PartitionIndex,
+    /// From its last read, or from the first new record.
+    pub time: Range<SimTime>,
+}
+
+impl ConsumerGap {
+    /// Returns the time from its start to its end.
+    pub fn length(&self) -> SimDuration {
+        self.time.end - self.time.start
+    }
 }
 
 impl ConsumerGaps {
@@ -504,11 +534,21 @@ impl ConsumerGaps {
     /// Bounds the memory of `listed`.
     const LISTED_MAX: usize = 1_000;
 
-    pub(super) fn add(&mut self, partition: PartitionIndex, time: Range<SimTime>) {
-        let length = time.end - time.start;
-        self.longest = self.longest.max(length);
-        if length > Self::LONG && self.listed.len() < Self::LISTED_MAX {
-            self.listed.push((partition, time));
+    #[inline]
+    pub(super) fn add(&mut self, gap: ConsumerGap, is_of_mirror: bool) {
+        let length = gap.length();
+        if length > self.longest && !is_of_mirror {
+            self.longest = length;
+            self.worst = Some(gap.clone());
+        }
+
+        let listed = if is_of_mirror {
+            &mut self.of_mirrors
+        } else {
+            &mut self.listed
+        };
+        if length > Self::LONG && listed.len() < Self::LISTED_MAX {
+            listed.push(gap);
         }
     }
 }

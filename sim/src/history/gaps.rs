@@ -10,14 +10,18 @@
 use std::ops::Range;
 
 use super::records::PartitionHistory;
-use super::{CheckerConfig, ConsumerGaps};
+use super::{CheckerConfig, ConsumerGap, ConsumerGaps};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
+
+/// The `fetch.max.wait.ms` of a mirror's consumer.
+const MIRROR_FETCH_MAX_WAIT: SimDuration = SimDuration::from_millis(500);
 
 /// The current gap of one consumer in one partition.
 #[derive(Clone, Debug)]
 struct Gap {
     consumer: u32,
+    is_of_mirror: bool,
     fetch_max_wait: SimDuration,
     /// When the gap began. It is in the future until the consumer starts.
     since: SimTime,
@@ -26,6 +30,19 @@ struct Gap {
 }
 
 impl Gap {
+    /// Adds a period of this consumer to the gaps that have `ended`.
+    fn end(&self, partition: PartitionIndex, time: Range<SimTime>, ended: &mut ConsumerGaps) {
+        let consumer = self.consumer;
+        ended.add(
+            ConsumerGap {
+                consumer,
+                partition,
+                time,
+            },
+            self.is_of_mirror,
+        );
+    }
+
     /// Records whether the consumer `lacks` a record from `now` on. Returns a gap that a quiet time has ended.
     fn update(&mut self, lacks: bool, now: SimTime) -> Option<Range<SimTime>> {
         if !lacks {
@@ -57,17 +74,43 @@ pub(super) struct GapTracker {
 impl GapTracker {
     pub(super) fn new(config: &CheckerConfig) -> Self {
         let mut partitions = Vec::new();
-        for (consumer, info) in (0..).zip(&config.consumers) {
+        let mut add = |partition: usize, consumer: usize, fetch_max_wait, start| {
             partitions.resize(config.partitions.len(), PartitionGaps::default());
+            partitions[partition].gaps.push(Gap {
+                consumer: consumer as u32,
+                is_of_mirror: consumer >= config.consumers.len(),
+                fetch_max_wait,
+                since: start,
+                quiet_since: Some(start),
+            });
+        };
+
+        for (consumer, info) in config.consumers.iter().enumerate() {
             for partition in info.partitions.clone() {
-                partitions[partition as usize].gaps.push(Gap {
+                add(
+                    partition as usize,
                     consumer,
-                    fetch_max_wait: info.fetch_max_wait,
-                    since: info.start,
-                    quiet_since: Some(info.start),
-                });
+                    info.fetch_max_wait,
+                    info.start,
+                );
             }
         }
+        // The consumers of the mirrors' tasks follow, in the order of their producers.
+        let tasks = config
+            .producers
+            .iter()
+            .filter(|info| !info.mirror_sources.is_empty());
+        for (consumer, info) in (config.consumers.len()..).zip(tasks) {
+            for source in info.mirror_sources.values() {
+                add(
+                    source.index(),
+                    consumer,
+                    MIRROR_FETCH_MAX_WAIT,
+                    SimTime::ZERO,
+                );
+            }
+        }
+
         GapTracker {
             partitions,
             ended: ConsumerGaps::default(),
@@ -100,12 +143,12 @@ impl GapTracker {
         for gap in &mut state.gaps {
             let lacks = is_waiting || history.lacks_last_record(gap.consumer);
             if let Some(time) = gap.update(lacks, now) {
-                self.ended.add(partition, time);
+                gap.end(partition, time, &mut self.ended);
             }
         }
     }
 
-    /// Ends the gap of a consumer that receives records. A mirror's consumer has none.
+    /// Ends the gap of a consumer that receives records.
     pub(super) fn on_read(&mut self, consumer: u32, partition: PartitionIndex, now: SimTime) {
         let Some(PartitionGaps { gaps, .. }) = self.partitions.get_mut(partition.index()) else {
             return;
@@ -117,9 +160,9 @@ impl GapTracker {
         let gap = &mut gaps[index];
         let had_lacked = true;
         if let Some(earlier) = gap.update(had_lacked, now) {
-            self.ended.add(partition, earlier);
+            gap.end(partition, earlier, &mut self.ended);
         }
-        self.ended.add(partition, gap.since..now);
+        gap.end(partition, gap.since..now, &mut self.ended);
         gap.since = now;
     }
 
@@ -128,8 +171,14 @@ impl GapTracker {
         let mut all = self.ended.clone();
         for (partition, state) in PartitionIndex::enumerate(&self.partitions) {
             for gap in &state.gaps {
-                all.is_open |= gap.quiet_since.is_none() && end - gap.since > ConsumerGaps::LONG;
-                all.add(partition, gap.since..gap.quiet_since.unwrap_or(end));
+                all.is_open |= !gap.is_of_mirror
+                    && gap.quiet_since.is_none()
+                    && end - gap.since > ConsumerGaps::LONG;
+                gap.end(
+                    partition,
+                    gap.since..gap.quiet_since.unwrap_or(end),
+                    &mut all,
+                );
             }
         }
         all

@@ -11,7 +11,6 @@ use std::cmp::Ordering;
 
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
-use isrlab_protocol::client::Shortage;
 
 /// The default of [`CheckerConfig::outage_threshold`](super::CheckerConfig::outage_threshold).
 pub const OUTAGE_THRESHOLD: SimDuration = SimDuration::from_secs(1);
@@ -28,8 +27,6 @@ pub struct Outage {
     pub until: SimTime,
     /// The longest wait of one record.
     pub wait_max: SimDuration,
-    /// Why `send` blocked for some of the records. If both reasons apply, it is the memory.
-    pub blocked_by: Option<Shortage>,
     /// Whether its last records failed or were lost, and the next record of their stream was not done on time.
     pub is_unresolved: bool,
 }
@@ -83,8 +80,6 @@ impl Timeline {
             from: sum.from.min(other.from),
             until: sum.until.max(other.until),
             wait_max: sum.wait_max.max(other.wait_max),
-            // The order of `Shortage` lets memory win over metadata.
-            blocked_by: sum.blocked_by.max(other.blocked_by),
             is_unresolved: match sum.until.cmp(&other.until) {
                 Ordering::Less => other.is_unresolved,
                 Ordering::Equal => sum.is_unresolved && other.is_unresolved,
@@ -117,7 +112,7 @@ impl Timeline {
     }
 
     /// Returns for how long the listed outages overlap a period.
-    fn overlap(&self, period: &Outage) -> SimDuration {
+    pub(crate) fn overlap(&self, period: &Outage) -> SimDuration {
         let first = self
             .listed
             .partition_point(|outage| outage.until <= period.from);
@@ -146,7 +141,7 @@ impl Timeline {
             })
     }
 
-    pub(super) fn add_all(&mut self, other: &Timeline) {
+    pub(crate) fn add_all(&mut self, other: &Timeline) {
         self.omitted += other.omitted;
         for &outage in &other.listed {
             self.add(outage);

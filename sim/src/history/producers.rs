@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::{Outage, Outages, RecordCounts, Timeline};
-use crate::engine::SimDuration;
+use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
 use isrlab_protocol::Acks;
 
@@ -36,7 +36,9 @@ pub struct ProducerFindings {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerWaits {
     /// The longest wait, late or not; `None` without valid records, and for a mirror.
-    pub wait_max: Option<SimDuration>,
+    pub longest: Option<RecordWait>,
+    /// The wait of the first valid record that failed, up to its failure. A mirror has none.
+    pub first_failed: Option<RecordWait>,
     /// The longest wait beyond `linger.ms` that was not late.
     pub on_time_max: SimDuration,
     /// Whether the producer was offered a valid record.
@@ -45,6 +47,24 @@ pub struct ProducerWaits {
     pub outages: Timeline,
     /// The outages of each partition that has any, sorted by partition.
     pub by_partition: Vec<(PartitionIndex, Timeline)>,
+}
+
+/// The wait of one record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordWait {
+    /// The destination of the record.
+    pub partition: PartitionIndex,
+    /// When the record was offered.
+    pub from: SimTime,
+    /// When its wait ended.
+    pub until: SimTime,
+}
+
+impl RecordWait {
+    /// Returns the time from its start to its end.
+    pub fn length(&self) -> SimDuration {
+        self.until - self.from
+    }
 }
 
 impl ProducerWaits {

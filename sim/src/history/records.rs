@@ -680,6 +680,13 @@ impl HistoryChecker {
         if let Some(mirror) = producer.mirror.get_mut(&partition) {
             if !anomalies.is_retry {
                 duplicated = mirror.append(batch);
+                let fault = self
+                    .mirror_faults
+                    .get(&partition)
+                    .filter(|_| duplicated > 0);
+                self.findings
+                    .copied_again
+                    .extend(fault.map(|&fault| (partition, fault)));
             }
             if acks == Acks::None {
                 mirror.origins.remove(batch.numbers());

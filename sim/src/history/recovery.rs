@@ -400,12 +400,13 @@ impl RecoveryCheck {
     ///
     /// For example, faults last from 10 s to 20 s and from 45 s to 46 s, and an outage from 10 s to 50 s.
     /// The recovery takes 25 s before the second fault and 4 s after it, so the result is 29 s.
+    /// The second value is when the trouble of that recovery ended.
     pub(super) fn longest_recovery(
         &self,
         outages: &Timeline,
         late_after: SimDuration,
         end: SimTime,
-    ) -> SimDuration {
+    ) -> (SimDuration, SimTime) {
         let after_last_fault = self.quiet_since().map(|since| since..SimTime::MAX);
         let mut degraded = self.degraded.clone();
         if let Some(from) = self.degraded_since() {
@@ -419,7 +420,7 @@ impl RecoveryCheck {
         let mut trouble = degraded.clone();
         trouble.add_all(outages);
 
-        let mut longest = SimDuration::ZERO;
+        let mut longest = (SimDuration::ZERO, SimTime::ZERO);
         let mut so_far = SimDuration::ZERO;
         let mut healed_at = SimTime::ZERO;
         for quiet in self.between_faults.iter().chain(&after_last_fault) {
@@ -431,7 +432,7 @@ impl RecoveryCheck {
             let last = last_trouble(quiet, trouble.listed(), degraded.listed(), late_after);
             healed_at = last.map_or(healed_at, |period| period.until);
             so_far += healed_at.clamp(quiet.start, quiet.end) - quiet.start;
-            longest = longest.max(so_far);
+            longest = longest.max((so_far, healed_at));
         }
         longest
     }
@@ -520,7 +521,7 @@ mod tests {
         }
 
         let longest = check.longest_recovery(&timeline, SimDuration::from_millis(5), SimTime::MAX);
-        longest.as_nanos() / 1_000_000
+        longest.0.as_nanos() / 1_000_000
     }
 
     #[test]
@@ -582,7 +583,7 @@ mod tests {
             check.set_status(SimTime::from_secs(at_s), PartitionIndex(0), status);
         }
         let longest = check.longest_recovery(&Timeline::default(), SimDuration::ZERO, SimTime::MAX);
-        assert_eq!(longest, SimDuration::from_secs(2));
+        assert_eq!(longest.0, SimDuration::from_secs(2));
     }
 
     #[test]

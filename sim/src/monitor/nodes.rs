@@ -232,6 +232,7 @@ impl Monitor {
             | NodeEvent::ProduceHandling { .. }
             | NodeEvent::ProduceHandled(_)
             | NodeEvent::ProduceDropped(_)
+            | NodeEvent::ConsumerTimedOut { .. }
             | NodeEvent::SequenceUnchecked(_) => {}
 
             NodeEvent::IsrChecked(_)

@@ -389,6 +389,32 @@ impl ClusterSpec {
         }
     }
 
+    /// Returns the name of each partition, such as `orders-0`, in the order of their indices.
+    pub(crate) fn partition_names(&self) -> impl Iterator<Item = String> {
+        let topics = self.topics.iter();
+        topics.flat_map(|topic| {
+            (0..topic.partitions.len()).map(|number| format!("{}-{number}", topic.name))
+        })
+    }
+
+    /// Returns the name of one partition.
+    pub fn partition_name(&self, partition: PartitionIndex) -> String {
+        let (topic, number) = self.locate(partition);
+        format!("{}-{number}", self.topics[topic].name)
+    }
+
+    /// Returns the index of a partition's topic, and its number there. Panics if the partition does not exist.
+    pub(crate) fn locate(&self, partition: PartitionIndex) -> PartitionRef {
+        let mut number = partition.index();
+        for (index, topic) in self.topics.iter().enumerate() {
+            match number.checked_sub(topic.partitions.len()) {
+                Some(rest) => number = rest,
+                None => return (index, number),
+            }
+        }
+        panic!("partition {} does not exist", partition.0)
+    }
+
     /// Returns the index of a partition in the whole cluster.
     ///
     /// # Panics

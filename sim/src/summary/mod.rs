@@ -34,13 +34,11 @@ pub use properties::PropertyHistory;
 pub use subset::Subset;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use crate::engine::SimTime;
 use crate::event::{PartitionIndex, ResourceUsage};
 use crate::history::Findings;
 use crate::spec::{ClusterSpec, FaultSpec};
-use isrlab_protocol::client::ProducerTimeout;
 use isrlab_protocol::profile::Defects;
 use isrlab_protocol::quota::ThrottleSide;
 use isrlab_protocol::timestamp::{NO_TIMESTAMP, SentRecord};
@@ -115,8 +113,6 @@ pub struct RunSummary {
     pub hw_pause_max_ns: u64,
     /// Whether a high watermark is still stalled.
     pub has_open_hw_stall: bool,
-    /// The first [`HwPause::LISTED_MAX`] such times that exceeded half the outage threshold.
-    pub hw_pauses: Vec<HwPause>,
     /// The most records of a leader's log that a follower lacked.
     pub lag_messages_max: i64,
     /// Whether the replicas outside their ISRs were falling further behind.
@@ -171,9 +167,6 @@ pub struct RunSummary {
     pub resources: Vec<ResourceUsage>,
     /// The replication throttles that held back a replica, in the order of the brokers.
     pub throttled: Vec<ThrottleUsage>,
-    /// The first 100,000 ends of waits in producers.
-    /// Repetitions within a second are omitted.
-    pub wait_ends: std::collections::BTreeSet<EndedWait>,
 
     /// The timestamp statistics of all topics together.
     pub timestamps: TimestampStats,
@@ -212,44 +205,6 @@ pub struct CatchUp {
     pub bytes_max: u64,
     /// For each partition, whether it ever lacked a replica in its ISR, or was reassigned.
     pub was_out_of_sync: Vec<bool>,
-}
-
-/// A period in which a leader had uncommitted records, and its high watermark stood still.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HwPause {
-    /// The partition whose records waited.
-    pub partition: PartitionIndex,
-    /// The leader's index in the partition's assignment.
-    pub slot: usize,
-    /// From the append or the last movement to the next movement, or to the end of the leadership.
-    pub time: Range<SimTime>,
-}
-
-impl HwPause {
-    /// Bounds the memory of [`RunSummary::hw_pauses`].
-    pub const LISTED_MAX: usize = 100_000;
-}
-
-/// A wait in a producer that has ended. Waits are ordered by partition, and then by time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct EndedWait {
-    /// The partition whose records waited.
-    pub partition: PartitionIndex,
-    /// When the wait ended, in nanoseconds.
-    pub at_ns: u64,
-    /// What ended the wait.
-    pub end: WaitEnd,
-}
-
-/// An event that ends a wait in a producer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum WaitEnd {
-    /// An attempt to connect ended after more than the outage threshold.
-    SlowConnect,
-    /// A timeout of the producer passed.
-    Timeout(ProducerTimeout),
-    /// A sequence error arrived, after the producer had ignored the error of an expired batch.
-    MissedGap,
 }
 
 /// The effect of one broker's replication throttle.
@@ -415,28 +370,6 @@ impl RunSummary {
         }
         add_to(&mut self.topic_timestamps, topic);
         self.timestamps.add(stats);
-    }
-
-    /// Records how a producer's wait ended, at most once per second for each partition and reason.
-    pub(crate) fn add_wait_end(&mut self, partition: PartitionIndex, end: WaitEnd, now: SimTime) {
-        /// Bounds the memory of [`RunSummary::wait_ends`].
-        const WAIT_ENDS_MAX: usize = 100_000;
-        /// An equal entry within this time is a repetition. Omitting those keeps a burst from filling the set.
-        const REPETITION_NS: u64 = 1_000_000_000;
-
-        let entry = |at_ns| EndedWait {
-            partition,
-            at_ns,
-            end,
-        };
-        let since_ns = now.as_nanos().saturating_sub(REPETITION_NS);
-        let is_repetition = self
-            .wait_ends
-            .range(entry(since_ns)..entry(u64::MAX))
-            .any(|earlier| earlier.end == end);
-        if !is_repetition && self.wait_ends.len() < WAIT_ENDS_MAX {
-            self.wait_ends.insert(entry(now.as_nanos()));
-        }
     }
 }
 

@@ -115,6 +115,7 @@ impl Cluster {
             brokers,
             producers,
             consumers: Vec::new(),
+            probe: None,
             may_defer: false,
             is_settling: false,
             faults,

@@ -24,6 +24,7 @@ mod controls;
 mod host;
 mod lag;
 mod load;
+mod probe;
 mod route;
 mod sample;
 mod settle;
@@ -33,6 +34,7 @@ mod totals;
 mod voters;
 
 use self::host::Host;
+use self::probe::Probe;
 pub use self::sample::RunOptions;
 use self::sample::SampleTimes;
 pub use self::stop::{Overload, RunEnd};
@@ -79,6 +81,8 @@ pub(crate) struct Cluster {
     is_settling: bool,
     /// The scheduler, the network, the machines and the monitor.
     environment: Environment,
+    /// Reads why clients wait. Only a repetition for that purpose has one.
+    probe: Option<Box<Probe>>,
 }
 
 impl Cluster {
@@ -121,6 +125,10 @@ impl Cluster {
     /// Counts and handles the event that the scheduler has just returned.
     #[inline(always)]
     fn step(&mut self, event: &Scheduled, observer: &mut dyn Observer) {
+        if self.probe.is_some() {
+            return self.step_with_probe(event, observer);
+        }
+
         let now = self.now();
         let monitor = &mut self.environment.monitor;
         monitor.on_scheduled(|| *view!(self), now, observer);

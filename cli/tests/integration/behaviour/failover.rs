@@ -202,7 +202,7 @@ fn the_voters_come_from_a_users_files() {
     };
     replay("combined.properties")
         .code(3)
-        .out_has("There was no controller, because the voters had no majority");
+        .out_has("the voters had no majority");
     for (text, note) in [
         (
             "KAFKA_PROCESS_ROLES=broker,controller\nKAFKA_CONTROLLER_QUORUM_VOTERS=0@a:1,1@b:1",

@@ -144,11 +144,9 @@ fn a_wait_for_metadata_is_not_taken_for_a_full_buffer() {
     let lab = Lab::new();
     lab.write("s.toml", text_of("real-outage-blocks-send"));
     lab.run_line("isrlab replay s.toml --set producer.app.rate=100/s --out o");
-    let out = lab.read("o/incidents.csv");
-    assert!(
-        out.contains("producer waited for metadata") && !out.contains("buffer.memory"),
-        "{out}"
-    );
+    let rows = lab.rows("o/waits.csv");
+    let causes: Vec<_> = rows.iter().map(|row| row["cause"].as_str()).collect();
+    assert_eq!(causes, ["no-leader", "no-leader", "no-metadata"]);
 }
 
 #[test]

@@ -256,7 +256,7 @@ fn the_guide_to_timeouts_works() {
     let mut runner = PageRunner::new(&[]);
     runner.follow("docs/guides/timeouts.md");
     runner.assert_drew(
-        "isrlab-out/zone/overview.svg",
+        "isrlab-out/zone/waits.svg",
         "docs/guides/timeouts-defaults.svg",
     );
     runner.assert_drew(
@@ -272,7 +272,7 @@ fn the_recommended_timeouts_hold_in_a_thousand_seeds() {
     let mut runner = PageRunner::new(&[]);
     runner.follow(page);
     let text = std::fs::read_to_string(root().join(page)).unwrap();
-    let mut sweep = |rack: &str, code| {
+    let sweep = |rack: &str, code| {
         let options = "--properties fast.properties --seeds 1000 --strict";
         let voter = format!("--set 'controller.active=rack {rack}'");
         let command = format!("isrlab sweep zone.toml {options} {voter} --out {rack}");

@@ -33,7 +33,13 @@ fn assert_named_settings(is_wanted: impl Fn(&str) -> bool) {
 
     for row in rows {
         let explanation = explanation(&lab, row[0]);
-        let remedies = explanation["holds_with"].as_array().unwrap();
+        // A timer below its default is a remedy of its own, and says nothing about the user's settings.
+        let is_timer = |remedy: &&Value| {
+            let setting = &remedy["change"]["setting"];
+            setting["is_lowered"] == true && setting["key"].as_str().unwrap().ends_with(".ms")
+        };
+        let all = explanation["holds_with"].as_array().unwrap().iter();
+        let remedies: Vec<_> = all.filter(|remedy| !is_timer(remedy)).collect();
         if row[1] == "none" {
             assert!(remedies.is_empty(), "{row:?}: {explanation}");
             continue;
@@ -177,7 +183,7 @@ fn a_change_that_drops_records_or_prevents_a_fault_is_no_advice() {
         lab.write("s.toml", format!("{cluster}\n{tables}"));
         run_in(&lab, &format!("replay s.toml --no-files --set {option}"))
             .out_has(broken)
-            .out_lacks(" try ");
+.out_lacks(&format!(" try {}", option.split_once('=').unwrap().0));
     }
 }
 
@@ -271,11 +277,11 @@ fn a_removal_keeps_its_cause_if_the_follower_catches_up_meanwhile() {
 fn an_outage_names_a_missing_controller_or_a_slow_disk() {
     let lab = lab();
     lab.run_line("isrlab replay failover.toml --out o")
-        .out_has("no controller was active (fault failover)");
+        .out_has("no controller was active (fault \"failover\")");
     let reasons = &lab.rows("o/incidents.csv")[0]["reasons"];
     assert!(reasons.contains("no active controller"), "{reasons}");
 
-    replay("slow-disk.toml").out_has("orders-0. The leader's disk was slow.");
+    replay("slow-disk.toml").out_has("had a slow disk");
 }
 
 #[test]
@@ -424,13 +430,19 @@ fn no_remedy_replaces_a_client() {
 
 #[test]
 fn without_a_remedy_the_change_that_helped_most_is_named() {
-    // A few seeds exceed the limit with the default too.
+    // With the default, no seed misses a record, but the runs are cut short.
+    Lab::with_files_of("scenarios/tests/why")
+        .run_line("isrlab replay tried-untested.toml --no-files")
+        .code(1)
+        .out_has("tried the default of topic.t.retention.ms instead of 30s")
+        .out_has("that changed the median from 8,078 to 0")
+        .out_lacks(" try ");
+
+    // A few seeds exceed the limit with the default too, so only a lower value is a remedy.
     replay("cause-unnamed.toml --allow not-simulated.controller-loss")
         .code(1)
-        .out_has("tried broker.session.timeout.ms=9s (the default) instead of 30s")
-        .out_has("that changed the median from 3")
-        .out_has("not enough for every seed")
-        .out_lacks(" try ");
+        .out_has("try broker.session.timeout.ms=5s instead of 30s")
+        .out_lacks("try broker.session.timeout.ms=9s");
 
     // Both timeouts must change, so each alone gains almost nothing.
     replay("two-causes.toml --allow not-simulated.controller-loss")
@@ -496,7 +508,8 @@ fn a_missing_controller_is_not_blamed_alone_while_too_few_replicas_run() {
         ]";
     lab.write("s.toml", scenario);
     lab.run_line("isrlab replay s.toml --no-files")
-        .out_has("The voters had no majority, and fewer replicas than")
+        .out_has("the ISR was smaller than min.insync.replicas: broker")
+        .out_has("the voters had no majority")
         .out_lacks("no controller");
 }
 

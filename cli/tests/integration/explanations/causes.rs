@@ -46,7 +46,7 @@ fn a_setting_is_named_with_its_place_in_each_format() {
         lab.run_line(&line)
             .code(1)
             .out_has(&format!("try {remedy}"))
-            .out_has("Longest outage (writes waited above 1 s): orders-");
+            .out_has(" in orders-0 (no failover yet");
         for file in ["j.xml", "o/report.html"] {
             assert!(lab.read(file).contains(remedy), "{file}");
         }
@@ -134,13 +134,15 @@ fn a_change_that_breaks_something_else_says_so() {
 fn a_failure_that_no_single_change_removes_says_so() {
     let lab = lab();
     let both = "--properties long-session.properties --set topic.orders.min.insync.replicas=3";
-    lab.run_line(&format!("isrlab replay mine.toml --no-files {both}"))
-        .code(1)
-        .out_has(
-            "tried resetting topic.orders.min.insync.replicas, resetting broker.session.timeout.ms",
-        )
-        .out_has("but the check did not hold in every repetition")
-        .out_lacks("the check held");
+    lab.run_line(&format!(
+        "isrlab replay mine.toml --no-files --verbose {both}"
+    ))
+    .code(1)
+    .out_has("resetting topic.orders.min.insync.replicas")
+    .out_has("resetting broker.session.timeout.ms")
+    .out_has("each alone")
+    .out_has("but the check did not hold in every repetition")
+    .out_lacks("the check held");
 }
 
 #[test]
@@ -372,8 +374,8 @@ fn a_rule_gets_no_credit_for_the_end_of_an_outage() {
         .run_line(&format!("{replay} --verbose"))
         .code(0)
         // The rule removes the follower after 2 s. But commits still wait for it, until its fault ends at 60 s.
-        .out_has("kafka-4.4+early-removal 10–60 s t-0 1 28.42 s 50.03 s during fault slow")
-        .out_has("under kafka-4.4+early-removal. Follower 3 fell behind.");
+        .out_has("10–60 s t-0 1 28.42 s 50.03 s fault slow, a follower is slow")
+        .out_has("were slow (fault \"slow\"), until the fault ended");
 }
 
 #[test]
@@ -386,25 +388,6 @@ fn a_search_names_the_setting_and_offers_no_allowance_for_a_fault() {
         .out_has("the files allow a loss")
         .out_lacks("--allow disk-loss")
         .out_lacks("--allow committed-is-kept");
-}
-
-#[test]
-fn ignored_sequence_errors_are_named_even_if_nothing_fails() {
-    let lab = lab();
-    let replay = "isrlab replay zone-with-producer.toml --no-files --verbose";
-    lab.run_line(replay)
-        .code(0)
-        .out_has("expired-first-attempt");
-    for options in [
-        "--set fixed=expired-first-attempt",
-        "--set producer.client.version=3.5",
-    ] {
-        let result = lab.run_line(&format!("{replay} {options}"));
-        let result = result.out_has("121.50 s");
-        // The second line names the fixes that are applied.
-        let mut findings = result.out.lines().skip(2);
-        assert!(findings.all(|line| !line.contains("expired-first-attempt")));
-    }
 }
 
 #[test]

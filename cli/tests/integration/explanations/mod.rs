@@ -2,7 +2,7 @@
 
 mod advice;
 mod causes;
-mod outage_reasons;
 mod reasons;
 mod sentences;
 mod stories;
+mod waits;

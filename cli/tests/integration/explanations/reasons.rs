@@ -41,15 +41,11 @@ fn assert_has(text: &str, part: &str) {
 #[test]
 fn a_producer_inside_a_lost_zone_is_named_and_its_wait_comes_first() {
     let (out, reasons) = replay_fast("clients.toml", 1);
-    assert_has(
-        &out,
-        "The producer was cut off from the leader by fault zone.",
-    );
-    assert_has(&out, "Only producer pa in rack a waited that long.");
-    assert_has(&reasons, "only producer pa in rack a");
+    assert_has(&out, "pa in rack a could not reach broker");
+    assert_has(&reasons, "clients cannot reach the leader");
 
     let (_, reasons) = replay_fast("producers-outside-lost-zone.toml", 0);
-    assert!(!reasons.contains("only"), "{reasons}");
+    assert!(!reasons.contains("TCP"), "{reasons}");
 }
 
 #[test]
@@ -59,7 +55,7 @@ fn the_lag_limit_ends_the_outage_of_a_cut_between_two_zones() {
     lab()
         .run_line(replay)
         .code(1)
-        .out_has("The leader waited for its follower on broker 4.");
+        .out_has("the leader waited for its follower on broker 4");
     lab()
         .run_line(&format!("{replay} --set replica.lag.time.max.ms=5s"))
         .code(0);
@@ -72,13 +68,13 @@ fn repeated_waits_for_a_follower_are_counted() {
         .run_line("isrlab replay stalls.toml --rule calm.toml -v --out o")
         .code(1);
     let out = unwrapped(&got.out);
-    assert_has(&out, "The leader waited for its follower on broker 3");
+    assert_has(&out, "the leader waited for its follower on broker 3");
     assert_has(&out, "12.1–124.6 s, 10 times");
     assert_has(&out, "broker 3 paused 10 times from 12.05 s on");
 
     let rows = lab.rows("o/incidents.csv");
-    assert_eq!(rows[0]["reasons"], "waits for follower 3");
-    assert_eq!(rows[1]["reasons"], "waits for follower 3");
+    assert_has(&rows[0]["reasons"], "a follower is missing");
+    assert_has(&rows[1]["reasons"], "a follower is missing");
 }
 
 #[test]
@@ -99,11 +95,11 @@ fn a_custom_rule_is_the_cause_if_the_guarantee_holds_without_it() {
 }
 
 #[test]
-fn the_step_of_an_outage_without_an_obstacle_names_its_fault() {
+fn the_step_of_an_outage_names_its_fault() {
     let steps = steps(&crate::cases::lab().read("repeated-stalls.toml"));
     let outage = steps
         .iter()
-        .find(|step| step["summary"].to_string().contains("records are late"));
+        .find(|step| step["summary"].to_string().contains("Writes wait"));
     assert_has(&outage.unwrap()["causes"].to_string(), r#"\"slow\""#);
 }
 
@@ -185,11 +181,11 @@ fn no_timeout_gets_the_credit_for_the_end_of_a_cut() {
         .run_line("isrlab replay clients.toml --set producer.request.timeout.ms=3s --duration 85s --no-files")
         .code(1);
     let out = unwrapped(&got.out);
-    assert_has(
-        &out,
-        "The producer was cut off from the leader by fault zone.",
+    assert_has(&out, "pa in rack a could not reach broker");
+    assert!(
+        !out.contains("The wait ended with") && !out.contains("For most of the wait"),
+        "{out}"
     );
-    assert!(!out.contains("expired"), "{out}");
 }
 
 #[test]

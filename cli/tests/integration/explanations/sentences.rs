@@ -59,7 +59,7 @@ fn an_overload_whose_records_all_finished_was_not_given_up() {
         topic = [{ name = 't', replicas = [1, 2, 3] }]
         producer = [{ name = 'p', rate = '20/s', record.bytes = 50000 }]";
     replay(keys, "")
-        .out_has("still lasted when the load ended")
+        .out_has("waited at least")
         .out_lacks("stopped waiting");
 }
 
@@ -117,13 +117,6 @@ fn records_that_one_election_drops_are_one_loss() {
         .run_line("isrlab replay s.toml --no-files --seed 1")
         .out_has("20 more records were lost");
     assert_eq!(got.out.matches("acknowledged records were lost").count(), 1);
-}
-
-#[test]
-fn an_outage_without_a_main_reason_has_its_parts() {
-    Lab::new()
-        .run_line("isrlab replay kip-966-last-replica --no-files --seed 1 --profile kafka-3.9")
-        .out_has("orders-0 (ISR below min.insync.replicas, waits for follower 2, leader stopped");
 }
 
 #[test]

@@ -233,14 +233,17 @@ fault = [
     assert!(out.contains("started at 60.00 s"), "{out}");
     assert!(out.contains("resumed at 97.00 s"), "{out}");
     let table = lab.read("a/incidents.csv");
-    assert!(table.contains("leader stopped;unclean election"), "{table}");
-    assert!(table.contains("another partition of its leader"), "{table}");
-    // The cut link explains only the first incident.
     assert!(
-        table.contains("during fault switch;waits for follower 2"),
+        table.contains("no failover yet;broker.session.timeout.ms expired;unclean election"),
         "{table}"
     );
-    assert_eq!(table.matches("during fault").count(), 1, "{table}");
+    assert!(lab.read("a/waits.csv").contains("behind those of log-1"));
+    // The cut link explains only the first incident.
+    assert!(
+        table.contains("fault switch;a follower is missing"),
+        "{table}"
+    );
+    assert_eq!(table.matches("fault switch").count(), 1, "{table}");
 }
 
 #[test]
@@ -250,7 +253,7 @@ fn an_incident_names_only_the_faults_that_touch_its_partition() {
         lab.run_line(&format!("isrlab replay {case}.toml --out {case}"))
             .code(0);
         let table = lab.read(&format!("{case}/incidents.csv")).replace(case, "");
-        assert!(table.contains("during fault slow"), "{table}");
+        assert!(table.contains("fault slow"), "{table}");
         assert!(!table.contains("innocent"), "{table}");
     }
 }
@@ -269,7 +272,10 @@ fault = [{ name = "freeze", kind = "pause", broker = 1, at = "10s", for = "24990
 "#;
     lab.write("t.toml", text);
     lab.run_line("isrlab replay t.toml --out o").code(0);
-    let table = lab.read("o/incidents.csv");
-    let last = table.lines().last().unwrap();
-    assert!(last.contains("waits for follower 1"), "{table}");
+    let rows = lab.rows("o/waits.csv");
+    assert!(
+        rows.iter()
+            .any(|row| row["from_ms"].starts_with("350") && row["follower"] == "1"),
+        "{rows:?}"
+    );
 }

@@ -94,7 +94,10 @@ fn distant_incidents_stay_apart_and_name_the_link_fault() {
     got.out_has("20 of 25 rows");
     let rows = lab.rows("o/incidents.csv");
     assert_eq!(rows.len(), 25);
-    assert_eq!(rows[0]["reasons"], "during fault f;leader cut off");
+    assert_eq!(
+        rows[0]["reasons"],
+        "fault f;clients cannot reach the leader"
+    );
 }
 
 #[test]
@@ -107,7 +110,7 @@ fn a_consumer_that_is_cut_off_has_an_incident() {
     let rows = lab.rows("o/incidents.csv");
     assert_eq!(
         rows[0]["reasons"],
-        "during fault f;a consumer got no records"
+        "fault f;clients cannot reach the leader;TCP has not retransmitted yet;a consumer got no records"
     );
 }
 

@@ -148,7 +148,7 @@ fn the_lists_of_kafkas_tool_cover_every_moved_partition() {
 
 #[test]
 fn batches_that_queue_name_the_far_follower() {
-    let reason = "each needs a round trip to follower 3";
+    let reason = "each request needed a round trip to the follower on broker 3";
     run("replay far-follower.toml --no-files").out_has(reason);
 
     // With acks=1 no request waits for a follower, although the commits do.
@@ -221,7 +221,7 @@ const FAILOVER: &str = "duration = '40s'
 
 #[test]
 fn the_median_of_a_range_with_two_units_has_one_unit() {
-    let holds = "unavailable_ms_max <= 9s && unavailable_ms_max >= 500ms";
+    let holds = "unavailable_ms_max <= 60000ms && unavailable_ms_max >= 8.4s";
     let keys = format!("{FAILOVER}\nexpect = [{{ that = 'e', holds = '{holds}' }}]");
     replay_keys(&keys, "--seeds 12")
         .code(1)
@@ -320,9 +320,9 @@ fn the_scenarios_that_expect_an_outage_say_what_the_bug_is() {
 fn an_outage_that_never_ends_has_its_start() {
     let only_replica = "--set topic.t.replicas=[1] --set open.ended=true";
     replay_keys(FAILOVER, only_replica)
-        .out_has("The outage began at 5.")
-        .out_has("still lasted when the load ended");
-    replay_keys(FAILOVER, "").out_lacks("still lasted");
+        .out_has("waited at least")
+        .out_has("for t-0, from 5.");
+    replay_keys(FAILOVER, "").out_lacks("waited at least");
 }
 
 #[test]

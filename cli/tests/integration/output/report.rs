@@ -284,7 +284,7 @@ fn reports_name_the_real_cause() {
     #[rustfmt::skip]
     let cases = [
         ("0.9.0", "30s", "max.message.bytes = '5MB'", "rate = '1/s', record.bytes = '2MB', max.request.size = '5MB', acks = 'all'", "", "a record exceeds replica.fetch.max.bytes"),
-        ("3.9", "3s", "max.message.bytes = 10000", "arrivals = { rate = '0.1/s', first = '0s' }, records = 15, record.bytes = 1000, acks = 'all'", "", "batches exceeded max.message.bytes"),
+        ("3.9", "3s", "max.message.bytes = 10000", "arrivals = { rate = '0.1/s', first = '0s' }, records = 15, record.bytes = 1000, acks = 'all'", "", "MESSAGE_TOO_LARGE"),
         ("4.4", "3s", "", "rate = '1/s', record.bytes = '2MB', acks = 'all'", "", "3 RecordTooLargeException"),
         ("4.4", "3s", "", "rate = '1/s', acks = 'all'", "broker = [{ id = 2, clock.offset = '8d' }]", "8 days ahead on broker 2"),
         ("4.4", "301s", "", "rate = '1/s', acks = 'all'", "expect = [{ that = 'kept', holds = 'timestamp_records_deleted_early == 0' }]", "✓ kept: timestamp_records_deleted_early = 0"),

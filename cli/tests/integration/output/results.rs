@@ -369,7 +369,7 @@ fn the_value_of_several_seeds_is_the_closest_to_the_limit() {
 #[test]
 fn the_outage_of_a_failed_seed_is_not_called_the_longest() {
     replay_with(&["holds = 'unavailable_ms_max >= 8.5s'"], "--seeds 3")
-        .out_has("Outage with seed 3 (writes waited above 1 s): 8.26 s in")
+        .out_has("Outage with seed 3 (writes waited above 1 s): the records of app waited 8.26 s")
         .out_lacks("Longest outage");
 }
 

@@ -26,6 +26,8 @@ fn a_library_scenario_holds_and_writes_its_folder() {
         "summary.csv",
         "timeline.csv",
         "timeline.svg",
+        "waits.csv",
+        "waits.svg",
     ];
     let names = lab.names("isrlab-out/kafka-4485-stall");
     assert_eq!(names, wanted);

@@ -379,7 +379,7 @@ fn a_producer_that_causes_its_own_errors_leaves_recovers_untested() {
 fn a_partition_has_recovered_if_it_appends_the_batches_that_expire_in_their_producer() {
     run("replay one-producer-times-out.toml --require recovers --set open.ended=true")
         .code(0)
-        .out_has("Only producer b waited that long");
+        .out_has("waited at least");
 }
 
 #[test]

@@ -298,7 +298,6 @@ mod tests {
                 from,
                 until,
                 wait_max: until - from,
-                blocked_by: None,
                 is_unresolved: false,
             };
             let mut outages = Timelines::new(1);

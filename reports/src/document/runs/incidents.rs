@@ -4,16 +4,18 @@
 
 use std::cmp::Reverse;
 
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{BrokerChangeKind, Change};
 use isrlab_sim::summary::MetricId;
+use isrlab_sim::wait::WaitKind;
 use itertools::Itertools;
 
 use crate::document::{Block, TableCell};
 use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::narrator::explain_timeout;
-use crate::run_log::{BrokerEvent, Details, Episode, Impact, Incident, Reason, RunDetails};
+use crate::run_log::{BrokerEvent, Details, Episode, Impact, Incident, RunDetails};
+use crate::wait::{Account, summary};
 use crate::wording;
 
 /// The maximum number of partitions that a row names.
@@ -22,115 +24,73 @@ const NAMES_MAX: usize = 2;
 const UNMERGED_ROWS_MAX: usize = 8;
 /// The maximum number of brokers whose events the terminal lists, over all incidents.
 const BROKERS_MAX: usize = 4;
-/// The maximum number of reasons in the sentence about the longest outage.
-const REASONS_MAX: usize = 4;
+/// A consumer's gap gets its own lines if it is this much longer than the longest outage.
+const GAP_EXCESS_MIN: SimDuration = SimDuration::from_secs(1);
 
-/// An episode in which its partition was unavailable, with its context.
-struct OutageEpisode<'a> {
-    run: &'a RunDetails,
-    incident: &'a Incident,
-    episode: &'a Episode,
-}
-
-/// Says where and why the longest outage in `details` happened, without the final full stop.
+/// Explains the longest outage in `details`, and a consumer's gap that is clearly longer.
 ///
 /// `which_run` names the run, such as ` with seed 7`. It may be empty.
 /// `longest_ms` is the longest outage of all runs. Another seed can have it, if this one was chosen for a failure.
-pub(crate) fn longest_outage(
+/// If a failed limit `has_spans` below, the outage gets only one line.
+pub(crate) fn longest_waits(
     details: &Details,
     which_run: &str,
     longest_ms: f64,
-) -> Option<String> {
-    let mut outages = Vec::new();
-    for run in &details.runs {
-        for incident in &run.incidents {
-            for episode in &incident.episodes {
-                if episode.impact.unavailable_ns > 0 {
-                    outages.push(OutageEpisode {
-                        run,
-                        incident,
-                        episode,
-                    });
-                }
-            }
-        }
-    }
-    let OutageEpisode {
-        run,
-        incident,
-        episode,
-    } = outages
-        .into_iter()
-        .max_by_key(|outage| outage.episode.impact.unavailable_ns)?;
-
-    let threshold = human::length(run.spec.outage_threshold);
-    let definition = format!("(writes waited above {threshold})");
-    let partition = &episode.partition;
-    let outages_ms = details
-        .runs
-        .iter()
-        .filter_map(|run| run.record.value(MetricId::UnavailableMsMax));
-    let shown_ms = outages_ms.fold(0.0, f64::max);
-    let mut text = if shown_ms < longest_ms {
-        let length = wording::measured(MetricId::UnavailableMsMax.into(), shown_ms);
-        format!("outage{which_run} {definition}: {length} in {partition}")
-    } else {
-        format!("longest outage {definition}: {partition}{which_run}")
+    has_spans: bool,
+) -> Vec<Block> {
+    let longest = |kind| {
+        let waits = details
+            .runs
+            .iter()
+            .filter_map(|run| Some((run, run.longest(kind)?)));
+        let of_applications = waits.filter(|(run, wait)| {
+            let mut consumers = run.spec.application_consumers().iter();
+            kind == WaitKind::Outage
+                || consumers.any(|consumer| wait.clients.contains(&consumer.name))
+        });
+        of_applications.max_by_key(|(_, wait)| wait.length())
     };
-    if details.runs.len() > 1 {
-        text += &format!(" under {}", run.spec.profile.name());
+    let under = |run: &RunDetails| match details.runs.len() {
+        1 => which_run.to_owned(),
+        _ => format!("{which_run} under {}", run.spec.profile.name()),
+    };
+
+    let mut blocks = Vec::new();
+    let outage = longest(WaitKind::Outage);
+    if let Some((run, wait)) = outage {
+        let shown_ms = run.record.value(MetricId::UnavailableMsMax).unwrap_or(0.0);
+        let noun = if shown_ms < longest_ms {
+            "Outage"
+        } else {
+            "Longest outage"
+        };
+        let title = format!(
+            "{noun}{} (writes waited above {})",
+            under(run),
+            human::length(run.spec.outage_threshold)
+        );
+        blocks.push(if has_spans {
+            let length = wording::measured(MetricId::UnavailableMsMax.into(), shown_ms);
+            Block::Note(format!(
+                "{title}: {length} in {} ({}).",
+                wait.partition,
+                summary(wait)
+            ))
+        } else {
+            Block::wait(&title, Account::of(wait))
+        });
     }
 
-    match &episode.impact.main_reason {
-        Some(fault @ Reason::DuringFault(_)) => text += &format!(", {fault}"),
-        Some(reason) => {
-            text += &format!(". {}", human::capitalized(&reason.clause(&incident.events)))
-        }
-        None => text += &human::in_brackets("", partial_reasons(&episode.impact).iter()),
-    }
-
-    let only_some = episode
-        .impact
-        .reasons
-        .iter()
-        .find(|reason| matches!(reason, Reason::Only(_)));
-    // Without this, the outage would seem to affect every producer.
-    if let Some(producers) = only_some {
-        text += &format!(". {}", human::capitalized(&producers.clause(&[])));
-    }
-
-    // Without this, the reader cannot tell how an outage can be longer than the load.
-    if let Some(start) = open_since(run, episode) {
-        let start = human::moment(ms(start.as_nanos()));
-        text += &format!(". The outage began at {start}, and still lasted when the load ended");
-    }
-    Some(text)
-}
-
-/// Returns the labels of the first reasons, for an outage in which no reason covers most of the time.
-/// Without any reason, returns the errors that producers got.
-fn partial_reasons(impact: &Impact) -> Vec<String> {
-    let reasons = impact.reasons.iter();
-    let reasons = reasons.filter(|reason| !matches!(reason, Reason::Only(_)));
-    let labels = reasons
-        .take(REASONS_MAX)
-        .map(Reason::to_string)
-        .collect_vec();
-    if labels.is_empty() {
-        return impact.errors.keys().map(|&name| name.to_owned()).collect();
-    }
-    labels
-}
-
-/// Returns the start of the longest outage of an episode, if that outage never ended.
-fn open_since(run: &RunDetails, episode: &Episode) -> Option<SimTime> {
-    let mut names = run.log.layout.partitions.iter();
-    let index = names.position(|name| name.to_string() == episode.partition)?;
-    let timeline = run.summary.history.outages.observed.partitions.get(index)?;
-    // Only the last outage of a partition can be open.
-    let last = timeline.listed().last()?;
-    let is_longest = last.length().as_nanos() == episode.impact.unavailable_ns;
-    (episode.impact.is_open && is_longest).then_some(last.from)
+    let outage_length = outage.map_or(SimDuration::ZERO, |(_, wait)| wait.length());
+    let gap = longest(WaitKind::Consumer)
+        .filter(|(_, gap)| !has_spans && gap.length() > outage_length + GAP_EXCESS_MIN);
+    blocks.extend(gap.map(|(run, wait)| {
+        Block::wait(
+            &format!("Longest pause of a consumer{}", under(run)),
+            Account::of(wait),
+        )
+    }));
+    blocks
 }
 
 /// Says when and why the first broker of a run gave up, without the final full stop.
@@ -317,7 +277,7 @@ enum Grouping {
 struct RowKey<'a> {
     leaders: Option<&'a [Option<i32>]>,
     incident_index: usize,
-    reasons: Option<&'a [Reason]>,
+    reasons: Option<Vec<String>>,
     has_wait: bool,
     is_open: bool,
     /// A row with a loss must not name partitions that lost nothing.
@@ -336,7 +296,7 @@ fn group_episodes(incidents: &[Incident], grouping: Grouping) -> Vec<Vec<&Episod
             let key = RowKey {
                 leaders: by_leaders.then_some(episode.leaders.as_slice()),
                 incident_index,
-                reasons: by_reasons.then_some(impact.reasons.as_slice()),
+                reasons: by_reasons.then(|| impact.reasons()),
                 has_wait: impact.wait_ns > 0,
                 is_open: impact.is_open,
                 has_loss: !impact.lost.is_empty(),
@@ -373,6 +333,7 @@ fn rows(incidents: &[Incident], finest: Grouping) -> Vec<Vec<&Episode>> {
 /// Adds up the episodes of one row. A number that is 0 stays empty.
 fn row(episodes: &[&Episode]) -> [TableCell; 8] {
     let impact = Impact::of(episodes.iter().copied());
+    let reasons = impact.reasons();
     let number = |value: f64, format: human::FormatFn| {
         if value > 0.0 {
             TableCell::number(Some(value), format)
@@ -396,11 +357,11 @@ fn row(episodes: &[&Episode]) -> [TableCell; 8] {
         number(impact.duplicated as f64, human::count),
         wait(impact.wait_ns),
         wait(impact.unavailable_ns),
-        if impact.reasons.is_empty() {
+        if reasons.is_empty() {
             let resent = (impact.duplicated > 0).then_some(&"records sent again");
             impact.errors.keys().chain(resent).join(", ").into()
         } else {
-            reasons(&impact.reasons).into()
+            reasons.join(", ").into()
         },
     ]
 }
@@ -425,15 +386,6 @@ fn period(episodes: &[&Episode], impact: &Impact) -> String {
         Some((_, most)) => text += &format!(", up to {most} times"),
     }
     text
-}
-
-/// Joins the reasons, and consecutive faults as `during fault a, b`.
-fn reasons(reasons: &[Reason]) -> String {
-    let text = |index: usize| match &reasons[..=index] {
-        [.., Reason::DuringFault(_), Reason::DuringFault(name)] => name.clone(),
-        _ => reasons[index].to_string(),
-    };
-    (0..reasons.len()).map(text).join(", ")
 }
 
 /// Returns `orders-0, orders-3`, or `orders-0 and 166 more`.

@@ -248,10 +248,14 @@ fn events(results: &PlanResults, details: &Details) -> Section {
     let longest_ms = outages
         .filter_map(|outage| outage.max())
         .fold(0.0, f64::max);
-    let outage = incidents::longest_outage(details, &run, longest_ms);
+    let has_spans = results
+        .checks
+        .iter()
+        .any(|total| total.check.wait.is_some());
+    let waits = incidents::longest_waits(details, &run, longest_ms, has_spans);
 
-    let clauses = chain!(outage, of_run, facts);
-    Section::new("events", "What happened", clauses.map(sentence)).without_title_in_text()
+    let blocks = chain!(waits, chain!(of_run, facts).map(sentence));
+    Section::new("events", "What happened", blocks).without_title_in_text()
 }
 
 /// Turns a clause into a note.

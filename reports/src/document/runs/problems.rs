@@ -18,6 +18,7 @@ use crate::document::{Entry, Mark};
 use crate::explanation::{Label, advice};
 use crate::group::grouped;
 use crate::human::{self, count, counted, joined, listed};
+use crate::wait::Account;
 use crate::wording;
 
 /// The maximum number of different results that are quoted for one check.
@@ -63,6 +64,20 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
 
     // A line that is not true of each quoted cell names its profiles.
     let totals = quoted(results, group);
+    let waits = totals
+        .iter()
+        .filter_map(|total| Some((total.check.wait.as_deref()?, &total.profile)));
+    let accounts = waits
+        .filter(|(wait, _)| !wait.spans.is_empty())
+        .map(|(wait, profile)| (Account::of(wait), profile));
+    for (mut account, profiles) in grouped(accounts).into_iter().take(QUOTED_MAX) {
+        if profiles.len() < totals.len() {
+            account
+                .headline
+                .insert_str(0, &format!("under {}, ", listed(profiles)));
+        }
+        entry.add_wait(account);
+    }
     let all = totals.iter().flat_map(|total| {
         let lines = advice(&total.check).into_iter();
         lines.map(|line| (line, &total.profile))

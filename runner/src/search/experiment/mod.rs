@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use isrlab_protocol::Profile;
 use isrlab_scenarios::{Reversal, Scenario};
 use isrlab_sim::event::{Cause, NoObserver};
+use isrlab_sim::wait::Wait;
 use itertools::Itertools;
 
 use self::repetitions::Experiment;
@@ -91,6 +92,12 @@ impl PlanResults {
     /// # Errors
     /// If a cell cannot be built.
     pub fn explain(&mut self, budget: &mut Budget<'_>) -> Result<(), RunError> {
+        let repeat = |results: &PlanResults, total: &CheckTotal| {
+            let run = total.cell.zip(total.seed);
+            run.map(|(cell, seed)| Repeat::of(&results.plan, cell, seed))
+                .transpose()
+        };
+        self.explain_waits(repeat, budget.control)?;
         self.explain_cells(budget)?;
         self.suggest_duration(budget);
         Ok(())
@@ -163,6 +170,16 @@ impl PlanResults {
         ranking: &Ranking,
         budget: &mut Budget<'_>,
     ) -> Result<(), RunError> {
+        let repeat = |results: &PlanResults, total: &CheckTotal| {
+            let Some(run) = ranking.run_of(total) else {
+                return Ok(None);
+            };
+            Ok(Some(
+                Repeat::of(&results.plan, run.cell, run.seed)?.ending_load_at(run.duration_ns),
+            ))
+        };
+        self.explain_waits(repeat, budget.control)?;
+
         let plan = &self.plan;
         let failed = self
             .checks
@@ -194,7 +211,8 @@ impl PlanResults {
                 None => check.key() == total.check.key(),
             };
             let base = &plan.cases(run.cell)?.base;
-            let explanation = explain_run(repeat, base, profile, is_same, budget);
+            let wait = total.check.wait.as_deref();
+            let explanation = explain_run(repeat, base, profile, is_same, wait, budget);
             total.check.explanation = explanation.map(Box::new);
         }
         Ok(())
@@ -202,6 +220,11 @@ impl PlanResults {
 
     /// Like [`Self::explain`], for `isrlab fuzz`. It repeats the first of the `examples` of each [`Finding`].
     pub fn explain_examples(&mut self, examples: &[Example], budget: &mut Budget<'_>) {
+        // The story of an example has its wait.
+        self.checks
+            .iter_mut()
+            .for_each(|total| total.check.wait = None);
+
         let plan = &self.plan;
         for example in examples
             .iter()
@@ -247,7 +270,7 @@ fn explain_example(
     let finding = Some(example.finding_in_text(plan));
     let is_same = |check: &Check| Finding::of(check) == finding;
     let profile = plan.profile(number);
-    let mut explanation = explain_run(repeat, &plan.scenario, profile, is_same, budget)?;
+    let mut explanation = explain_run(repeat, &plan.scenario, profile, is_same, None, budget)?;
 
     // Report the fuzzer's seed, which the user has seen. The simulation's seed differs from it if the fuzzer derived
     // this scenario from an earlier scenario.
@@ -264,6 +287,7 @@ fn explain_run(
     base: &Scenario,
     profile: &Profile,
     is_wanted: impl Fn(&Check) -> bool,
+    wait: Option<&Wait>,
     budget: &mut Budget<'_>,
 ) -> Option<Explanation> {
     if budget.control.is_stopped() {
@@ -273,7 +297,8 @@ fn explain_run(
     // Do the run again, because a search does not keep the results of single runs.
     let keep_going = &mut |_| !budget.control.is_stopped();
     let record = repeat.run(&mut NoObserver, keep_going).ok()??.record;
-    let check = record.checks.iter().find(|check| is_wanted(check))?;
+    let mut check = record.checks.iter().find(|check| is_wanted(check))?.clone();
+    check.wait = wait.cloned().map(Box::new);
 
     let drawn = repeat.cell.scenario.clone();
     let reverse = |reversal: &Reversal| drawn.with_reversal(reversal, base, profile).ok();
@@ -282,5 +307,5 @@ fn explain_run(
     // If more seeds are needed, they run with the same faults. Only the simulation's seed varies.
     let mut experiment = Experiment::new(budget, repeat.cell);
     let mut changes = experiment.users_changes(base, profile, reverse, runs.to_vec());
-    Some(experiment.explain(&mut changes, check, &runs))
+    Some(experiment.explain(&mut changes, &check, &runs))
 }

@@ -5,7 +5,7 @@
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::{Reversal, ReversalKind, Safeguard, Scenario, Untried};
+use isrlab_scenarios::{Reversal, ReversalKind, Safeguard, Scenario, SettingValue, Untried};
 use isrlab_sim::Retest;
 use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
@@ -27,6 +27,8 @@ pub(super) struct UsersChanges {
     /// Indexes into [`Experiment::variants`]. Each of these variants undoes one change.
     pub variants: Vec<usize>,
     untried: Vec<Untried>,
+    /// The profile of the cell in its plan.
+    profile: Profile,
     /// The sample: runs of the original cell with consecutive seeds, which show how often a check fails. It starts with
     /// the user's seeds, and [`Experiment::sample`] extends it.
     pub sample: Vec<RunDigest>,
@@ -83,6 +85,7 @@ impl Experiment<'_, '_> {
         UsersChanges {
             variants,
             untried,
+            profile: profile.clone(),
             users_runs: first_runs.len(),
             sample: first_runs,
         }
@@ -99,7 +102,7 @@ impl Experiment<'_, '_> {
         let first = &runs[0];
         explanation.untried.clone_from(&changes.untried);
         let mut variants = Vec::new();
-        for &variant in &changes.variants {
+        for variant in self.timer_first(changes, check) {
             match self.useless_change(variant, check) {
                 Some(untried) if explanation.untried.contains(&untried) => {}
                 Some(untried) => explanation.untried.push(untried),
@@ -149,6 +152,94 @@ impl Experiment<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the variants to try for a `check`. If a timer ran for most of its wait, the earlier values of that setting
+    /// come first, and then half of the limit as its value.
+    fn timer_first(&mut self, changes: &UsersChanges, check: &Check) -> Vec<usize> {
+        let Some((_, timer)) = check.wait.as_ref().and_then(|wait| wait.blamed()) else {
+            return changes.variants.clone();
+        };
+        // A clone has the name of its table, and a number.
+        let tables = self.original.scenario.file().producers.iter();
+        let tables = tables
+            .map(|table| format!("producer.{}", table.name))
+            .collect_vec();
+        let table = timer
+            .client
+            .as_deref()
+            .map(|client| match client.rsplit_once('-') {
+                Some((table, _))
+                    if !tables.iter().contains(&client.to_owned())
+                        && tables.iter().any(|own| own == table) =>
+                {
+                    table
+                }
+                _ => client,
+            });
+        let key = table.into_iter().chain([timer.setting.as_str()]).join(".");
+        // The name of a client's table is missing if several tables share the value.
+        let short_key = key
+            .split('.')
+            .take(1)
+            .chain([timer.setting.as_str()])
+            .join(".");
+        let users_value = |variant: usize| match &self.variants[variant].change {
+            RunDifference::Setting {
+                key: own,
+                from,
+                is_property,
+                ..
+            } if *own == key || *own == short_key => {
+                Some((own.clone(), from.clone(), *is_property))
+            }
+            _ => None,
+        };
+        let (mut first, others): (Vec<_>, Vec<_>) = changes
+            .variants
+            .iter()
+            .partition(|&&variant| users_value(variant).is_some());
+
+        let length_ms = timer.length_ns / 1_000_000;
+        let default = (
+            key.clone(),
+            SettingValue {
+                text: length_ms.to_string(),
+                place: None,
+            },
+            false,
+        );
+        let (shown_key, from, is_property) = first
+            .first()
+            .and_then(|&variant| users_value(variant))
+            .unwrap_or(default);
+
+        // A lower delivery timeout would only make the records fail sooner.
+        let drops_records =
+            ["delivery.timeout.ms", "max.block.ms"].contains(&timer.setting.as_str());
+        let lower_ms = half_of_limit_ms(check)
+            .filter(|&lower| 0 < lower && lower < length_ms && !drops_records);
+        if let Some(lower_ms) = lower_ms
+            && let Ok(scenario) = self
+                .original
+                .scenario
+                .with_overrides(&[(key, lower_ms.to_string())])
+            && let Some(cell) = self.original.with_scenario(scenario, &changes.profile)
+        {
+            let to = Some(SettingValue {
+                text: lower_ms.to_string(),
+                place: None,
+            });
+            let change = RunDifference::Setting {
+                key: shown_key,
+                from,
+                to,
+                is_lowered: true,
+                is_property,
+            };
+            first.push(self.variant(change, |_| cell));
+        }
+        [first, others].concat()
     }
 
     /// Returns why `variant` is not worth trying for a failed `check`; `None` if it is.
@@ -258,6 +349,17 @@ impl Experiment<'_, '_> {
             spread: spread.and_then(|(index, quoted)| spread_of(sample, index, quoted)),
         }
     }
+}
+
+/// Returns half of a check's upper limit on a time; `None` for any other limit.
+fn half_of_limit_ms(check: &Check) -> Option<u64> {
+    let measured = check.measurement.as_deref()?;
+    let is_time = !measured.unit.is_empty() && !measured.unit.starts_with('/');
+    let limit = Measurement {
+        value: *measured.limits.last()?,
+        ..measured.clone()
+    };
+    is_time.then(|| (limit.base_value() / 1e6 / 2.0) as u64)
 }
 
 /// Converts an undone setting into the [`RunDifference`] that reports show.

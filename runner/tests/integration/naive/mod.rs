@@ -13,6 +13,7 @@ mod periods;
 mod readers;
 mod records;
 mod replicas;
+mod spans;
 
 use std::collections::BTreeMap;
 
@@ -30,6 +31,7 @@ pub(crate) use outages::Wait;
 use readers::Readers;
 use records::Records;
 use replicas::Replicas;
+pub(crate) use spans::Refuter;
 
 /// The second computation's result for one metric, in the metric's unit.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -18,7 +18,10 @@ mod timer;
 pub use batch::{ProducerBatch, RequestKind};
 pub use limits::{ProducerTimeout, SizeLimit};
 pub use metadata::{Leader, VersionedLeaders};
-pub use producer::{Producer, ProducerEffects, ProducerTimer, Shortage, StickyPartitioner};
+pub use producer::{
+    PendingRecord, Producer, ProducerEffects, ProducerTimer, RecordStage, Shortage,
+    StickyPartitioner,
+};
 pub(crate) use settings::setup_timeout;
 pub use settings::{
     ClientRules, ConsumerSettings, OffsetReset, ProducerSettings, ProducerSettingsError, Stickiness,

@@ -165,7 +165,7 @@ impl<const R: usize> PartitionLeader<R> {
 
     /// Whether `members` are fewer than `min.insync.replicas`, which some versions cap at the number of replicas.
     #[inline]
-    fn is_below_minimum(&self, members: ReplicaSet, settings: &LeaderSettings) -> bool {
+    pub fn is_below_minimum(&self, members: ReplicaSet, settings: &LeaderSettings) -> bool {
         (members.len() as u32) < settings.min_insync_replicas
             && (!settings.min_isr_capped_by_replicas || members.len() < self.replicas.len())
     }

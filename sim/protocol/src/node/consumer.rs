@@ -18,7 +18,7 @@ use super::{
     Body, ConnectionId, Context, FetchClient, FetchOutcome, FetchPosition, FetchResult, Generation,
     Message, NodeEvent, Socket, Timer,
 };
-use crate::client::{Deadline, Leader, OffsetReset};
+use crate::client::{Deadline, Leader, OffsetReset, ProducerTimeout};
 use crate::controller::{BrokerIndex, PartitionIndex};
 use crate::partition::FetchError;
 use crate::profile::ClientProfile;
@@ -154,6 +154,19 @@ pub struct ReadProgress {
     pub high_watermark: Offset,
     /// When the consumer will have processed all records before `offset`. It stays 0 if processing takes no time.
     pub processed_at: SimTime,
+}
+
+/// What a consumer does about the next records of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PendingRead {
+    /// The leader in its metadata, or else the broker that has its fetch.
+    pub broker: Option<BrokerIndex>,
+    /// Whether that broker has a fetch for the partition, or the fetch or its response is on its way.
+    pub is_in_flight: bool,
+    /// Whether the application is busy, and so does not poll.
+    pub is_processing: bool,
+    /// The setting of a backoff that has not ended.
+    pub backoff: Option<&'static str>,
 }
 
 /// Kafka's Java consumer with a fixed assignment. It has no group, and commits no offsets.
@@ -812,7 +825,63 @@ impl Consumer {
         match fetch_timeout.into_iter().chain(metadata_timeout).min() {
             None => {}
             Some(at) if at > cx.now => self.set_timer(broker, ConsumerTimer::Timeout, at, cx),
-            Some(_) => self.close(broker, cx),
+            Some(due) => {
+                self.report_timeout(broker, due, cx);
+                self.close(broker, cx);
+            }
+        }
+    }
+
+    /// Reports that the request to a broker, or the attempt to connect, timed out at `due`.
+    fn report_timeout(&self, broker: BrokerIndex, due: SimTime, cx: &mut Context<'_>) {
+        let connection = &self.connections[broker];
+        let settings = &self.client.consumer;
+        let (setting, length) = if connection.state == ConnectionState::Connecting {
+            let earlier = connection.attempts.saturating_sub(1);
+            let length = settings.connect_timeout(&self.client.producer.rules, earlier);
+            (ProducerTimeout::ConnectionSetup, length)
+        } else {
+            (ProducerTimeout::Request, settings.request_timeout)
+        };
+
+        // A partition also waits for a Metadata request, whichever broker has that.
+        let has_metadata_request = self.metadata_request.is_some_and(|(to, _)| to == broker);
+        for position in &self.positions {
+            if position.is_led_by(broker) || has_metadata_request || self.metadata_waits {
+                cx.emit(NodeEvent::ConsumerTimedOut {
+                    consumer: self.id,
+                    partition: position.partition,
+                    setting,
+                    since: due - length,
+                });
+            }
+        }
+    }
+
+    /// Returns what keeps the consumer from getting the next records of a partition at `now`.
+    pub fn pending(&self, partition: PartitionIndex, now: SimTime) -> PendingRead {
+        let position = &self.positions[self.index_of(partition)];
+        let is_fetching =
+            |&broker: &BrokerIndex| self.connections[broker].state == ConnectionState::Fetching;
+        let asked = position.session.filter(is_fetching);
+        let leader = position
+            .leader
+            .map(|leader| BrokerIndex(leader.broker as u16));
+
+        let reconnect_at = leader.map(|leader| self.connections[leader].reconnect_at);
+        let timers = [
+            ("retry.backoff.ms", position.retry_at),
+            ("reconnect.backoff.ms", reconnect_at.unwrap_or_default()),
+        ];
+        PendingRead {
+            // A fetch to a former leader does not keep the consumer from asking the new one.
+            broker: leader.or(asked),
+            is_in_flight: asked.is_some() && leader.is_none_or(|leader| asked == Some(leader)),
+            is_processing: asked.is_none() && (self.is_busy(now) || self.is_paused),
+            backoff: timers
+                .into_iter()
+                .find(|&(_, end)| end > now)
+                .map(|(setting, _)| setting),
         }
     }
 

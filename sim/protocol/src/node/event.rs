@@ -229,6 +229,17 @@ pub enum NodeEvent<'a> {
         /// Records of one stint. A response with several stints has an event for each.
         span: Span,
     },
+    /// A consumer closes a connection after a timeout. Each partition that waited for the connection has an event.
+    ConsumerTimedOut {
+        /// The id given to [`super::Consumer::new`].
+        consumer: u32,
+        /// The partition that waited.
+        partition: PartitionIndex,
+        /// The timeout, which has the same name as a producer's.
+        setting: crate::client::ProducerTimeout,
+        /// When the timer began to run.
+        since: SimTime,
+    },
     /// A consumer has chosen a position without reading: at its start, or after a reset or truncation.
     ConsumerMoved {
         /// The partition of the position.

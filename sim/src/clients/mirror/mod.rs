@@ -220,6 +220,14 @@ impl MirrorTask {
         })
     }
 
+    /// Whether the task has neither stopped nor failed.
+    pub(crate) fn is_running(&self) -> bool {
+        !matches!(
+            self.phase,
+            Phase::Stopping | Phase::Stopped | Phase::Failed(_)
+        )
+    }
+
     /// Schedules an event for each new step. `index` counts the tasks of all mirrors.
     pub(crate) fn schedule(&mut self, index: usize, scheduler: &mut Scheduler<Scheduled>) {
         for at in self.timers.unscheduled.drain(..) {

@@ -298,6 +298,22 @@ impl Direction {
         }
     }
 
+    /// Whether a message has left, and arrives after `now`.
+    pub(crate) fn has_message(&self, now: SimTime) -> bool {
+        now < self.last_arrival
+    }
+
+    /// Names the limit of this connection alone for which bytes wait at `now`: its window, or its bandwidth.
+    pub(crate) fn own_limit(&self, from: &Node, to: &Node, now: SimTime) -> Option<String> {
+        match &self.window {
+            Some(window) if window.empty_at - window.round_trip > now.max(self.wire_free_at) => {
+                let (from, to, settings) = (from.clone(), to.clone(), window.settings);
+                Some(Resource::SocketBuffer { from, to, settings }.to_string())
+            }
+            _ => (now < self.wire_free_at).then(|| format!("the connection from {from} to {to}")),
+        }
+    }
+
     pub(crate) fn window_bytes(&self) -> u64 {
         self.window.as_ref().map_or(0, |window| window.bytes)
     }

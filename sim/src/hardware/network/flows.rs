@@ -235,6 +235,12 @@ impl<K: Copy + PartialEq> Flows<K> {
         self.rates_are_stale = true;
     }
 
+    /// Returns the resource that limits the rate of a flow; `None` if none does, or without that flow.
+    pub(crate) fn bottleneck(&self, key: K) -> Option<&Resource> {
+        let flow = self.flows.iter().find(|flow| flow.key == key)?;
+        Some(&self.resources[flow.bottleneck?].resource)
+    }
+
     pub(crate) fn cancel(&mut self, key: K) {
         self.flows.retain(|flow| flow.key != key);
         self.rates_are_stale = true;

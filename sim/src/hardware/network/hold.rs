@@ -7,7 +7,7 @@ use super::{Envelope, Link, MessageId, Network, Peer};
 use crate::engine::SimTime;
 use crate::spec::MessageKind;
 use isrlab_protocol::controller::BrokerIndex;
-use isrlab_protocol::node::Body;
+use isrlab_protocol::node::{Body, ConnectionId, Generation};
 
 /// One `hold` fault, from when it begins to wait for its message until it releases it.
 #[derive(Clone, Debug)]
@@ -120,6 +120,21 @@ impl Network {
         let holds = self.holds.iter().filter(|hold| hold.fault == fault);
         let held = holds.filter_map(|hold| hold.messages.first()).next_back()?;
         Some(self.link(self.peek(*held).connection).broker)
+    }
+
+    /// Returns the index of the fault that holds a message of a connection, and that message.
+    pub(super) fn held_on(
+        &self,
+        connection: ConnectionId,
+        generation: Generation,
+    ) -> Option<(u32, &Envelope)> {
+        let mut held = self
+            .holds
+            .iter()
+            .filter_map(|hold| Some((hold.fault, self.peek(*hold.messages.first()?))));
+        held.find(|(_, held)| {
+            held.connection == connection && held.message.generation == generation
+        })
     }
 
     /// Removes the holds that have not taken a message yet.

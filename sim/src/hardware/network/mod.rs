@@ -7,12 +7,14 @@
 //! - [`transfer`] and [`flows`] share network cards, disks and links between racks among connections.
 //! - [`tcp`] retransmits the messages that a fault has dropped.
 //! - [`hold`] delays single messages.
+//! - [`obstacle`] tells where the messages of a connection are.
 //! - [`controller`] has the links to the controller and to voters.
 
 mod controller;
 mod direction;
 mod flows;
 mod hold;
+mod obstacle;
 mod tcp;
 mod transfer;
 
@@ -22,6 +24,7 @@ use std::mem::ManuallyDrop;
 use direction::{Direction, RandomDelay, RandomDelayKind, SocketBuffer, Window};
 use hold::Hold;
 pub(crate) use hold::HoldOutcome;
+pub(crate) use obstacle::Obstacle;
 pub(crate) use tcp::{Channel, next_syn};
 use tcp::{ControllerTimeouts, Unacknowledged};
 use transfer::{Host, Route, Transfers};
@@ -171,12 +174,12 @@ enum Exposure {
 
 /// A network fault that has started and not yet ended.
 #[derive(Clone, Debug)]
-struct ActiveFault {
-    name: String,
-    links: LinkSet,
-    how: Impairment,
-    start: SimTime,
-    end: SimTime,
+pub(crate) struct ActiveFault {
+    pub name: String,
+    pub links: LinkSet,
+    pub how: Impairment,
+    pub start: SimTime,
+    pub end: SimTime,
     /// Whether the fault affected a link when it started.
     had_links: bool,
 }

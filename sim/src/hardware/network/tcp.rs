@@ -134,6 +134,13 @@ pub(super) struct Unacknowledged {
     messages: Vec<MessageId>,
 }
 
+impl Unacknowledged {
+    /// Whether messages of this connection wait. Those of a closed connection delay nothing.
+    pub(super) fn holds_messages_of(&self, generation: Generation) -> bool {
+        self.generation == generation && !self.messages.is_empty()
+    }
+}
+
 /// The timeouts that replace a silent connection to the controller or to ZooKeeper. Clients and
 /// fetchers replace their connections themselves.
 #[derive(Clone, Copy, Debug)]

@@ -55,6 +55,10 @@ pub(super) struct Route {
 }
 
 impl Route {
+    pub(super) fn has_messages(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
     /// Passes the queued messages without records to `deliver`, up to the first with records. That one becomes a flow.
     /// Does nothing while the route already has a flow.
     #[inline(always)]
@@ -150,6 +154,18 @@ impl Transfers {
             ready_paths: Vec::new(),
             wakes_at: SimTime::ZERO,
         }
+    }
+
+    /// Returns the shared resource that limits the transmission in one direction of a link, if any does.
+    pub(super) fn bottleneck(
+        &self,
+        connection: ConnectionId,
+        direction: usize,
+    ) -> Option<&Resource> {
+        self.flows.bottleneck(Path {
+            connection,
+            direction,
+        })
     }
 
     /// Adds a client. Only the direction of its card that carries records is a resource.

@@ -5,7 +5,7 @@ use crate::engine::SimTime;
 use crate::event::BrokerChangeKind;
 use crate::hardware::network::{Envelope, Network, Peer};
 use crate::monitor::tracker::{IsrUpdate, Transition};
-use crate::summary::{LagCheck, TimestampStats, WaitEnd};
+use crate::summary::{LagCheck, TimestampStats};
 use isrlab_protocol::client::SizeLimit;
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
@@ -171,11 +171,6 @@ impl Stats {
 
     pub(crate) fn on_too_large(&mut self, limit: SizeLimit) {
         *self.totals.too_large.entry(limit.name()).or_default() += 1;
-    }
-
-    /// Records how a producer's wait for a partition has ended.
-    pub(crate) fn add_wait_end(&mut self, partition: PartitionIndex, end: WaitEnd, now: SimTime) {
-        self.totals.add_wait_end(partition, end, now);
     }
 
     /// Adds `stats` to the totals of the run, of a topic, and of a producer if one is given.

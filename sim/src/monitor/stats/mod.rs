@@ -84,7 +84,7 @@ impl Stats {
                 .iter()
                 .map(|record| Departures::new(record.replicas))
                 .collect(),
-            stalls: Stalls::new(partitions, spec.outage_threshold),
+            stalls: Stalls::new(partitions),
             shutdowns: Shutdowns::default(),
             replicated: vec![ReplicatedBytes::default(); brokers.len()],
             backlog: BacklogReadings::new(spec),

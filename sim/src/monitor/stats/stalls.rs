@@ -1,7 +1,7 @@
 //! Times the periods in which a leader has uncommitted records, and its high watermark stands still.
 
 use crate::engine::{SimDuration, SimTime};
-use crate::summary::{HwPause, RunSummary};
+use crate::summary::RunSummary;
 use isrlab_protocol::ReplicaSlot;
 use isrlab_protocol::controller::PartitionIndex;
 use isrlab_protocol::node::REPLICAS_MAX;
@@ -12,6 +12,14 @@ const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 /// Marks a high watermark that is at the log end offset. It is later than any time, so `min(now)` starts a stall.
 const NOT_BEHIND: SimTime = SimTime::MAX;
 
+/// A period in which the leader in a slot had uncommitted records, and its high watermark stood still.
+#[derive(Clone, Debug)]
+struct HwPause {
+    partition: PartitionIndex,
+    slot: ReplicaSlot,
+    time: std::ops::Range<SimTime>,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Stalls {
     /// By partition and slot of the leader: the time since which its high watermark has been below its log end
@@ -19,16 +27,13 @@ pub(super) struct Stalls {
     behind_since: Vec<[SimTime; REPLICAS_MAX]>,
     /// The periods that a resignation has ended, and that are not counted yet.
     resigned: Vec<HwPause>,
-    /// A longer period can explain an outage, so the summary lists it.
-    listed_above_ns: u64,
 }
 
 impl Stalls {
-    pub(super) fn new(partitions: usize, outage_threshold: SimDuration) -> Self {
+    pub(super) fn new(partitions: usize) -> Self {
         Stalls {
             behind_since: vec![[NOT_BEHIND; REPLICAS_MAX]; partitions],
             resigned: Vec::new(),
-            listed_above_ns: outage_threshold.as_nanos() / 2,
         }
     }
 
@@ -51,7 +56,7 @@ impl Stalls {
     ) {
         let next = if is_behind { now } else { NOT_BEHIND };
         let since = std::mem::replace(&mut self.behind_since[partition][slot], next);
-        self.count(partition, slot, since, totals, now);
+        count(now - since, totals);
     }
 
     /// Handles a replica that starts or stops leading. It `is_behind` if it now leads with uncommitted records.
@@ -87,51 +92,26 @@ impl Stalls {
     }
 
     fn count_resigned(&self, totals: &mut RunSummary) {
-        for HwPause {
-            partition,
-            slot,
-            time,
-        } in &self.resigned
-        {
-            self.count(*partition, *slot, time.start, totals, time.end);
+        for pause in &self.resigned {
+            count(pause.time.end - pause.time.start, totals);
         }
     }
 
     /// Counts the open periods as if they ended `now`.
     pub(super) fn add_open(&self, totals: &mut RunSummary, now: SimTime) {
         self.count_resigned(totals);
-        for (partition, slots) in PartitionIndex::enumerate(&self.behind_since) {
-            for (slot, &since) in slots.iter().enumerate() {
-                if since != NOT_BEHIND {
-                    totals.has_open_hw_stall |= now - since > HW_STALL_THRESHOLD;
-                    self.count(partition, slot, since, totals, now);
-                }
-            }
+        for &since in self.behind_since.iter().flatten() {
+            totals.has_open_hw_stall |= now - since > HW_STALL_THRESHOLD;
+            count(now - since, totals);
         }
     }
+}
 
-    #[inline]
-    fn count(
-        &self,
-        partition: PartitionIndex,
-        slot: ReplicaSlot,
-        since: SimTime,
-        totals: &mut RunSummary,
-        now: SimTime,
-    ) {
-        // A difference of times is never negative, so this is 0 for `NOT_BEHIND`.
-        let length = (now - since).as_nanos();
-        totals.hw_pause_max_ns = totals.hw_pause_max_ns.max(length);
-        if length > HW_STALL_THRESHOLD.as_nanos() {
-            totals.hw_stalls += 1;
-        }
-
-        if length > self.listed_above_ns && totals.hw_pauses.len() < HwPause::LISTED_MAX {
-            totals.hw_pauses.push(HwPause {
-                partition,
-                slot,
-                time: since..now,
-            });
-        }
+/// Counts one period. A difference of times is never negative, so the `length` is 0 for [`NOT_BEHIND`].
+#[inline]
+fn count(length: SimDuration, totals: &mut RunSummary) {
+    totals.hw_pause_max_ns = totals.hw_pause_max_ns.max(length.as_nanos());
+    if length > HW_STALL_THRESHOLD {
+        totals.hw_stalls += 1;
     }
 }

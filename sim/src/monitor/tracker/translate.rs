@@ -119,6 +119,18 @@ impl Tracker {
                 partition,
                 span,
             }),
+            NodeEvent::ConsumerTimedOut {
+                consumer,
+                partition,
+                setting,
+                since,
+            } => out.emit(Evidence::TimedOut {
+                is_consumer: true,
+                client: consumer,
+                partition,
+                setting,
+                since,
+            }),
             NodeEvent::ConsumerMoved {
                 partition,
                 consumer,

@@ -13,7 +13,7 @@ use crate::client::{NONE, ProducerTimeout};
 use crate::time::{SimDuration, SimTime, millis};
 
 /// The default of librdkafka's `api.version.request.timeout.ms`.
-const API_VERSIONS_TIMEOUT: SimDuration = millis(10_000);
+pub(super) const API_VERSIONS_TIMEOUT: SimDuration = millis(10_000);
 
 /// How far a backoff varies in each direction, in thousandths: 20 %, as in Kafka's client.
 const JITTER_PERMILLE: usize = 200;
@@ -178,16 +178,6 @@ impl Producer {
             .map(|(partition, _)| partition)
     }
 
-    /// Reports the end of a pending attempt to connect.
-    fn report_attempt(&self, broker: usize, effects: &mut impl ProducerEffects) {
-        let connection = &self.connections[broker];
-        if connection.state == State::Connecting {
-            for partition in self.waiting_for(broker) {
-                effects.awaited_connection(partition, connection.connecting_since());
-            }
-        }
-    }
-
     /// Closes a connection because the timeout `setting` has passed.
     #[cold]
     pub(super) fn time_out(
@@ -196,9 +186,13 @@ impl Producer {
         setting: ProducerTimeout,
         effects: &mut impl ProducerEffects,
     ) {
+        let connection = &self.connections[broker];
+        let oldest = connection.in_flight.newest_first(&self.batches).last();
+        let since = oldest.map_or(connection.connecting_since(), |id| self.batches[id].sent);
+
         let in_flight = self.batches_sent_to(broker).map(|batch| batch.partition);
         for partition in self.waiting_for(broker).chain(in_flight) {
-            effects.timed_out(partition, setting);
+            effects.timed_out(partition, setting, since);
         }
         self.close(broker, ProduceError::RequestTimedOut, effects);
     }
@@ -206,7 +200,6 @@ impl Producer {
     /// Handles an established connection.
     pub fn on_connected(&mut self, broker: usize, effects: &mut impl ProducerEffects) {
         self.wake(effects);
-        self.report_attempt(broker, effects);
 
         let connection = &mut self.connections[broker];
         connection.attempts = 0;
@@ -277,8 +270,6 @@ impl Producer {
         error: ProduceError,
         effects: &mut impl ProducerEffects,
     ) {
-        self.report_attempt(broker, effects);
-
         let connection = &mut self.connections[broker];
         let requests: Vec<_> = std::mem::take(&mut connection.in_flight)
             .newest_first(&self.batches)

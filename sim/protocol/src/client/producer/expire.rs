@@ -150,7 +150,8 @@ impl Producer {
             } else {
                 ProducerTimeout::Request
             };
-            effects.timed_out(batch.partition, setting);
+            let since = self.expires_at(id) - self.lifetime();
+            effects.timed_out(batch.partition, setting, since);
         }
 
         // An attempt may have been appended. Kafka thinks only of earlier ones (`ProducerBatch.inRetry`).

@@ -15,6 +15,7 @@ mod blocked;
 mod connections;
 mod expire;
 mod outcome;
+mod pending;
 mod poll;
 mod queue;
 mod refresh;
@@ -26,6 +27,7 @@ mod tests;
 use self::blocked::BlockedQueue;
 pub use self::blocked::Shortage;
 use self::connections::{Connection, State};
+pub use self::pending::{PendingRecord, RecordStage};
 use self::queue::PartitionQueues;
 use self::refresh::MetadataRefresh;
 pub use self::sticky::StickyPartitioner;
@@ -96,11 +98,8 @@ pub trait ProducerEffects {
     /// The producer has accepted a leader whose epoch is older than one that it has seen.
     fn leader_epoch_fell(&mut self, partition: u32);
 
-    /// An attempt to connect has ended. It began at `since`, and batches of this partition waited for it.
-    fn awaited_connection(&mut self, partition: u32, since: SimTime);
-
-    /// The timeout `setting` has ended a wait of this partition's records.
-    fn timed_out(&mut self, partition: u32, setting: ProducerTimeout);
+    /// The timeout `setting`, which has run from `since` on, has ended a wait of this partition's records.
+    fn timed_out(&mut self, partition: u32, setting: ProducerTimeout, since: SimTime);
 
     /// Records were added to a batch. If `was_blocked`, they are the oldest blocked ones.
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool);

@@ -44,7 +44,8 @@ impl Producer {
                     next = self.batches[id].next_in_request;
                     self.batches[id].error = error;
                     if error == Some(ProduceError::RequestTimedOut) {
-                        effects.timed_out(self.batches[id].partition, ProducerTimeout::Request);
+                        let batch = &self.batches[id];
+                        effects.timed_out(batch.partition, ProducerTimeout::Request, batch.sent);
                     }
                     match error {
                         Some(error) => self.on_attempt_failed(id, error, metadata_version, effects),

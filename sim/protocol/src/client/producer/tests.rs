@@ -164,9 +164,7 @@ impl ProducerEffects for World {
         self.record(Action::Acknowledged(batch.records));
     }
 
-    fn awaited_connection(&mut self, _: u32, _: SimTime) {}
-
-    fn timed_out(&mut self, _: u32, _: ProducerTimeout) {}
+    fn timed_out(&mut self, _: u32, _: ProducerTimeout, _: SimTime) {}
 
     fn leader_epoch_fell(&mut self, _: u32) {}
 
