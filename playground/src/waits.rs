@@ -5,7 +5,7 @@ use isrlab_reports::human::{capitalized, counted, listed, ms};
 use isrlab_reports::narrator::Tone;
 use isrlab_reports::run_log::RunDetails;
 use isrlab_reports::wait::{Account, summary};
-use isrlab_sim::wait::{Wait, WaitKind};
+use isrlab_sim::wait::{Wait, WaitCause, WaitKind};
 use itertools::Itertools;
 
 use crate::playback::Event;
@@ -49,8 +49,13 @@ pub(crate) fn events(run: &RunDetails) -> Vec<Event> {
         } else {
             "A consumer gets no records"
         };
+        // A consumer's gap begins with its last records, and so before the fault.
+        let blocked = wait
+            .spans
+            .iter()
+            .find(|span| span.blocker.cause != WaitCause::NoNewRecords);
         events.push(Event {
-            at: ms(wait.from.as_nanos()),
+            at: ms(blocked.map_or(wait.from, |span| span.from).as_nanos()),
             summary: format!("{subject}: {causes} ({names})"),
             causes: sentences
                 .iter()

@@ -38,7 +38,8 @@ pub(super) fn figure(details: &Details) -> Option<Figure> {
         .unique()
         .collect_vec();
 
-    let from = time(spans().map(|span| span.from).min()?);
+    let timers = spans().filter_map(|span| Some(span.timer.as_ref()?.since));
+    let from = time(timers.chain(spans().map(|span| span.from)).min()?);
     let until = time(spans().map(|span| span.until).max()?);
     let margin = (until - from).max(1.0) * MARGIN;
 

@@ -342,7 +342,7 @@ fn a_socket_buffer_explains_only_the_waits_of_its_leader() {
         remainders.collect::<std::collections::BTreeSet<_>>(),
         [2].into()
     );
-    assert_has(&text, &["librdkafka's"]);
+    assert_has(&report.document.verbose_text(), &["librdkafka's"]);
 }
 
 #[test]

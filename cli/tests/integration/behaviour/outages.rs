@@ -145,7 +145,8 @@ fn a_wait_for_metadata_is_not_taken_for_a_full_buffer() {
     lab.write("s.toml", text_of("real-outage-blocks-send"));
     lab.run_line("isrlab replay s.toml --set producer.app.rate=100/s --out o");
     let rows = lab.rows("o/waits.csv");
-    let causes: Vec<_> = rows.iter().map(|row| row["cause"].as_str()).collect();
+    let first = rows.iter().filter(|row| row["wait"] == "1");
+    let causes: Vec<_> = first.map(|row| row["cause"].as_str()).collect();
     assert_eq!(causes, ["no-leader", "no-leader", "no-metadata"]);
 }
 

@@ -221,7 +221,7 @@ const FAILOVER: &str = "duration = '40s'
 
 #[test]
 fn the_median_of_a_range_with_two_units_has_one_unit() {
-    let holds = "unavailable_ms_max <= 60000ms && unavailable_ms_max >= 8.4s";
+    let holds = "unavailable_ms_max <= 2s && unavailable_ms_max >= 500ms";
     let keys = format!("{FAILOVER}\nexpect = [{{ that = 'e', holds = '{holds}' }}]");
     replay_keys(&keys, "--seeds 12")
         .code(1)
