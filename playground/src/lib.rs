@@ -16,6 +16,7 @@ macro_rules! serialize_as_array {
 
 mod about;
 mod edit;
+mod event;
 mod frames;
 mod page;
 mod playback;

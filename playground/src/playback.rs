@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use isrlab_protocol::{Acks, IsrProfile};
 use isrlab_reports::figure::Extent;
 use isrlab_reports::human::capitalized;
-use isrlab_reports::narrator::{Tone, explain};
+use isrlab_reports::narrator::explain;
 use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails};
 use isrlab_reports::wait::label;
 use isrlab_runner::Plan;
@@ -19,6 +19,7 @@ use isrlab_sim::wait::{Wait, WaitCause, WaitKind};
 use itertools::Itertools;
 use serde::Serialize;
 
+use crate::event::Event;
 use crate::frames::{DrawnNode, Frames};
 use crate::ms;
 
@@ -57,15 +58,6 @@ struct Loss {
     records: u64,
 }
 serialize_as_array!(Loss: at, partition, records);
-
-/// Something that happened in the run, as the narrator ([`explain`]) words it.
-#[derive(Serialize)]
-pub(crate) struct Event {
-    pub at: f64,
-    pub summary: String,
-    pub causes: Vec<String>,
-    pub tone: Tone,
-}
 
 /// The records and failed attempts of all clients in one interval.
 #[derive(Serialize)]

@@ -8,7 +8,7 @@ use isrlab_reports::wait::{Account, summary};
 use isrlab_sim::wait::{Wait, WaitCause, WaitKind};
 use itertools::Itertools;
 
-use crate::playback::Event;
+use crate::event::Event;
 
 /// Waits of one kind with the same causes share an event if they begin and end in the same period of this length.
 const MERGE_NS: u64 = 1_000_000_000;

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::events::{EventRow, text};
 use super::format::{Digits, MillisCell, Place, TableDefinition, as_optional_text, as_text};
-use super::waits::{WaitRow, write_waits};
+use super::waits::{WaitRow, wait_rows};
 use crate::run_log::{Impact, RunDetails};
 
 /// Returns the definitions of a run's tables. Some exist only if the cluster has a feature, such as a mirror.
@@ -504,7 +504,7 @@ fn write_latencies(rows: &mut impl Rows, latencies: &LatencyDistribution) -> Res
 pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
     write_latencies(rows, &run.summary.history.latency_distribution)?;
     write_overview(rows, run)?;
-    write_waits(rows, &run.waits)?;
+    wait_rows(&run.waits).try_for_each(|row| rows.push(row))?;
     write_incidents(rows, run)
 }
 

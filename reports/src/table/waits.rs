@@ -1,12 +1,10 @@
 //! The table `waits.csv`. The doc comments of its row become a part of `docs/reference/output.md`.
 
-use isrlab_runner::RunError;
 use isrlab_sim::wait::Wait;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::format::{MillisCell, Place, as_optional_text, as_text};
-use super::run::Rows;
 use crate::wait::clause;
 
 /// One row is one [span of a wait](verdicts.md#why-a-client-waited).
@@ -46,17 +44,17 @@ pub(super) struct WaitRow<'a> {
     description: String,
 }
 
-pub(super) fn write_waits(rows: &mut impl Rows, waits: &[Wait]) -> Result<(), RunError> {
-    for (number, wait) in (1..).zip(waits) {
+pub(super) fn wait_rows(waits: &[Wait]) -> impl Iterator<Item = WaitRow<'_>> {
+    (1..).zip(waits).flat_map(|(number, wait)| {
         let (topic, partition) = wait
             .partition
             .rsplit_once('-')
             .expect("a partition's name ends with its number");
         let partition = partition.parse().expect("it is a number");
 
-        for span in &wait.spans {
+        wait.spans.iter().map(move |span| {
             let (blocker, timer) = (&span.blocker, span.timer.as_ref());
-            rows.push(WaitRow {
+            WaitRow {
                 wait: number,
                 kind: wait.kind.into(),
                 place: Place { topic, partition },
@@ -71,8 +69,7 @@ pub(super) fn write_waits(rows: &mut impl Rows, waits: &[Wait]) -> Result<(), Ru
                 timer: timer.map(|timer| timer.setting.as_str()),
                 timer_since_ms: timer.map(|timer| MillisCell(timer.since.as_nanos())),
                 description: clause(wait, blocker),
-            })?;
-        }
-    }
-    Ok(())
+            }
+        })
+    })
 }

@@ -24,6 +24,7 @@ pub(crate) mod run;
 pub(crate) mod settling;
 mod slashes;
 pub(crate) mod statistic;
+mod subject;
 pub(crate) mod thresholds;
 mod throttle_lists;
 pub(crate) mod unused;

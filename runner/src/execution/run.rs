@@ -64,7 +64,7 @@ impl FinishedRun {
         checks.push(judged(long_enough));
         checks
             .iter_mut()
-            .for_each(|check| super::waits::add_subject(check, cell, &summary));
+            .for_each(|check| super::subject::add_subject(check, cell, &summary));
 
         // A bug that has blocked a partition is a suspect for its stall.
         let stalls = summary.history.violations.iter();

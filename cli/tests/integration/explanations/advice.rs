@@ -71,16 +71,16 @@ fn each_case_of_chance_names_its_setting_or_none() {
 #[ignore = "slow: .ci/run"]
 fn a_failure_without_a_cause_has_the_share_and_the_spread_of_its_seeds() {
     let lab = lab();
-    let command = "replay marginal-crash-50.toml --seed 3 --no-files";
+    // With such rare heartbeats, a session timeout of half the limit is no remedy.
+    let scenario = "marginal-crash-50.toml --seed 3 --set broker.heartbeat.interval.ms=4200";
+    let command = format!("replay {scenario} --no-files");
     let [one, two] =
         [1, 2].map(|threads| explanation(&lab, &format!("{command} --threads {threads}")));
     assert_eq!(one, two);
 
     // A plain replay of the same seeds is the oracle.
     let runs = one["sample"]["runs"].as_u64().unwrap();
-    lab.run_line(&format!(
-        "isrlab replay marginal-crash-50.toml --seed 3 --seeds {runs} --out o"
-    ));
+    lab.run_line(&format!("isrlab replay {scenario} --seeds {runs} --out o"));
     let rows = lab.rows("o/summary.csv").into_iter();
     let mut outages_ms: Vec<f64> = rows
         .map(|run| run["unavailable_ms_max"].parse().unwrap())

@@ -14,7 +14,8 @@ use crate::common::{Lab, SMALL, unwrapped};
 fn story_of(scenario: &Scenario, finding: &Finding) -> Story {
     let repeat = Repeat::of_scenario(scenario, &scenario.profiles()[0]).unwrap();
     let mut log = RunLog::new(repeat.cell.layout.clone()).with_writes();
-    let run = repeat.run_guarded(&mut log, Control::default()).unwrap();
+    let mut run = repeat.run_guarded(&mut log, Control::default()).unwrap();
+    run.explain_waits(&repeat.cell, Vec::new(), Control::default());
     let fails_without_faults = false;
     Story::of(&repeat.cell, &run, &log, finding, fails_without_faults).unwrap()
 }
@@ -246,7 +247,7 @@ fn a_failed_expectation_keeps_its_question_and_only_the_failed_clause() {
     let story = story.paragraphs.concat();
     for part in [
         "expected produce_wait_ms_max <= 15s",
-        "(leader stopped, ISR below min.insync.replicas)",
+        "the leader, broker 2, was not running",
         "broker 3 is unfenced",
     ] {
         assert!(story.contains(part), "{story}");

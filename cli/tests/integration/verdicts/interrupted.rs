@@ -98,7 +98,7 @@ mod unix {
     #[ignore = "slow: .ci/run"]
     fn an_interrupt_keeps_the_findings_and_the_minimised_examples() {
         let lab = Lab::new();
-        let args = "fuzz --profile kafka-0.10.2 --seeds 4 --threads 1 --out out";
+        let args = "fuzz --profile kafka-0.10.2 --seeds 8 --threads 1 --out out";
         let mut command = lab.command(&args.split(' ').collect::<Vec<_>>());
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();

@@ -56,7 +56,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "hidden-buffer-stall",
         0,
-        &["42.3–78.2 s t-1, t-4 2 30.03 s 35.87 s during"],
+        &["42.3–78.2 s t-1, t-4 2 30.03 s 35.87 s"],
     ),
     (
         "kafka-19522",
@@ -80,7 +80,10 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "leader-disk-hangs",
         0,
-        &["longest outage 25.41 s", "25.40 s 25.41 s leader slow"],
+        &[
+            "longest outage 25.41 s",
+            "25.40 s 25.41 s fault disk, the leader is slow",
+        ],
     ),
     (
         "loss-before-healing",
@@ -118,7 +121,10 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "two-outage-lengths",
         0,
-        &["longest outage 55.07 s", "55.07 s 55.07 s no leader"],
+        &[
+            "longest outage 55.07 s",
+            "55.07 s 55.07 s fault f1, fault f4, fault f6, no leader",
+        ],
     ),
     (
         "unclean-leader-is-dead",

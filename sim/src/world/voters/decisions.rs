@@ -112,7 +112,7 @@ impl Quorum<'_> {
             body: Body::NotController(call),
         };
         let is_active = self.voters.term.is_open && self.voters.term.voter == voter;
-        let is_suspended = !is_active && self.faults.suspends_controller(&self.spec);
+        let is_suspended = !is_active && self.faults.suspends_controller(self.spec);
         let member = self.voters.member(voter);
         member.unanswered.insert((broker, call.0), refusal);
 
@@ -296,7 +296,7 @@ impl Quorum<'_> {
         let committed = self.voters.term.committed;
         let is_deposed = epoch < committed.epoch
             || (epoch == committed.epoch && voter != self.voters.term.voter);
-        if (is_deposed && !member.lacks_commit) || self.faults.suspends_controller(&self.spec) {
+        if (is_deposed && !member.lacks_commit) || self.faults.suspends_controller(self.spec) {
             return;
         }
 

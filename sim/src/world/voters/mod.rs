@@ -412,7 +412,7 @@ impl Quorum<'_> {
             config: &self.voters.config,
             effects: &mut ReplicaEffects {
                 id,
-                environment: &mut self.environment,
+                environment: self.environment,
                 random: &mut member.random,
                 disk_delay,
                 is_powered_off: member.is_powered_off,
