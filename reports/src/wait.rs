@@ -356,11 +356,13 @@ pub(crate) fn setting(timer: &Timer) -> String {
         .as_ref()
         .and_then(|client| client.split_once('.'));
     let owner = owner.map_or_else(String::new, |(kind, _)| format!("the {kind}'s "));
-    format!(
-        "{owner}{} ({})",
-        timer.setting,
-        human::length(SimDuration::from_nanos(timer.length_ns))
-    )
+    let length = human::length(SimDuration::from_nanos(timer.length_ns));
+    let growth = if timer.setting == "socket.connection.setup.timeout.ms" {
+        " at first"
+    } else {
+        ""
+    };
+    format!("{owner}{} ({length}{growth})", timer.setting)
 }
 
 /// Returns the short form of a blocker, in the present tense. It names no broker and no fault.

@@ -192,6 +192,19 @@ fn an_acknowledged_record_waits_only_for_its_commit() {
 }
 
 #[test]
+fn a_recovery_names_a_missing_controller_and_no_lifted_throttle() {
+    let wait = &failed("restart-without-controller")["wait"];
+    let no_remedy = json!({ "kind": "no-controller", "fault": "failover" });
+    assert_eq!(longest_span(wait)["blocker"]["no_remedy"], no_remedy);
+
+    let wait = &failed("lifted-throttle")["wait"];
+    assert!(
+        seconds(&wait["from_ns"]) > 60.0 && !wait.to_string().contains("throttled"),
+        "{wait}"
+    );
+}
+
+#[test]
 fn the_duplicates_of_a_mirror_name_only_its_own_restart() {
     for case in ["no-cause", "two-mirrors"] {
         assert_eq!(failed(case)["restarted_by"], json!(["oom"]));

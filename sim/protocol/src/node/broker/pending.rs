@@ -83,7 +83,10 @@ impl Broker {
 
     /// Whether the leader's replication throttle applies to a replica.
     pub fn throttles_followers(&self, index: ReplicaIndex) -> bool {
-        self.replicas.is_throttled(ThrottleSide::Leader, index)
+        let has_rate = self.replicas.throttles[ThrottleSide::Leader as usize]
+            .rate
+            .is_some();
+        has_rate && self.replicas.is_throttled(ThrottleSide::Leader, index)
     }
 
     /// Returns the leader that a replica fetches from, if any, and what its fetcher does for it at `now`.

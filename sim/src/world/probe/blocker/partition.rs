@@ -189,7 +189,21 @@ impl Reader<'_> {
     ) -> Blocker {
         let own_process = wanted.and_then(|id| self.of_process(self.spec.broker_index(id)));
         let (follower, blocker) = match (self.running_leader(partition), own_process) {
-            (_, Some(blocker)) => (wanted, blocker),
+            (_, Some(blocker)) => {
+                // A new process must register before it serves.
+                let is_starting = matches!(
+                    blocker.cause,
+                    WaitCause::Starting { .. } | WaitCause::Unregistered { .. }
+                );
+                let no_remedy = self.no_controller().filter(|_| is_starting);
+                (
+                    wanted,
+                    Blocker {
+                        no_remedy,
+                        ..blocker
+                    },
+                )
+            }
             (Err(blocker), _) => return *blocker,
             (Ok(leader), _) => {
                 if let Some(blocker) = self.of_role(leader) {
