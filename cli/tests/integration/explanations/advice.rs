@@ -91,7 +91,9 @@ fn a_failure_without_a_cause_has_the_share_and_the_spread_of_its_seeds() {
 
     outages_ms.sort_by(f64::total_cmp);
     let spread = &one["sample"]["spread"];
-    assert_eq!(spread["median"]["value"], outages_ms[outages_ms.len() / 2]);
+    let middle = [outages_ms.len() - 1, outages_ms.len()].map(|count| outages_ms[count / 2]);
+    let median_ms = spread["median"]["value"].as_f64().unwrap();
+    assert!((median_ms - middle[0].midpoint(middle[1])).abs() < 1e-6);
     assert_eq!(spread["worst"]["value"], outages_ms[outages_ms.len() - 1]);
 }
 
