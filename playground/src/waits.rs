@@ -49,13 +49,8 @@ pub(crate) fn events(run: &RunDetails) -> Vec<Event> {
         } else {
             "A consumer gets no records"
         };
-        // A consumer's gap begins with its last records, and so before the fault.
-        let blocked = wait
-            .spans
-            .iter()
-            .find(|span| span.blocker.cause != WaitCause::NoNewRecords);
         events.push(Event {
-            at: ms(blocked.map_or(wait.from, |span| span.from).as_nanos()),
+            at: ms(blocked_at_ns(run, wait)),
             summary: format!("{subject}: {causes} ({names})"),
             causes: sentences
                 .iter()
@@ -73,4 +68,23 @@ pub(crate) fn events(run: &RunDetails) -> Vec<Event> {
     }
     events.sort_by(|one, other| one.at.total_cmp(&other.at));
     events
+}
+
+/// Returns when a wait met its first obstacle. A wait can begin before its fault: with a consumer's last records, or
+/// with a record that was on its way.
+fn blocked_at_ns(run: &RunDetails, wait: &Wait) -> u64 {
+    let mut spans = wait.spans.iter();
+    let Some(span) = spans.find(|span| span.blocker.cause != WaitCause::NoNewRecords) else {
+        return wait.from.as_nanos();
+    };
+    let faults = run.spec.faults.iter().zip(&run.faults);
+    let own = faults.filter(|(fault, _)| span.blocker.fault.as_ref() == Some(&fault.name));
+    let periods = own
+        .flat_map(|(_, occurrences)| occurrences)
+        .map(|occurrence| occurrence.period);
+    let (from, until) = (span.from.as_nanos(), span.until.as_nanos());
+    let first = periods
+        .filter(|&(start, end)| start < until && end > from)
+        .min();
+    first.map_or(from, |(start, _)| start.max(from))
 }

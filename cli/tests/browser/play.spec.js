@@ -35,13 +35,13 @@ async function tour(page) {
     await breakBroker(page, 1, "Kill");
     await expectEvent(page, "Broker 1 is fenced");
     await seek(page, 31);
-    await expect(producers(page)).toContainText("the leader is not running");
+    await expect(producers(page)).toContainText("no failover yet");
     await seek(page, 45);
     await expect(producers(page)).toContainText("Producers can write");
     await breakBroker(page, 2, "Kill");
     await expectEvent(page, "Broker 2 is fenced");
     await seek(page, 55);
-    await expect(producers(page)).toContainText("the ISR is smaller than min.insync.replicas");
+    await expect(producers(page)).toContainText("below min ISR");
     await page.locator("#undo").click();
     await expect(events).not.toContainText("Broker 2 is fenced");
   });
@@ -365,7 +365,7 @@ test.describe(() => {
     await breakBroker(page, 1, "Kill");
     await expectEvent(page, "Broker 1 is fenced");
     await seek(page, 45);
-    await expect(producers(page)).toContainText("the ISR is smaller than min.insync.replicas");
+    await expect(producers(page)).toContainText("below min ISR");
     await expect(page.locator("#command")).toContainText("mine.toml --profile kafka-3.9");
   });
 });

@@ -353,7 +353,7 @@ fault = [{ name = "move", kind = "reassignment", at = "2s", file = "plan.json" }
       "isrlab replay orders.toml --profile kafka-4.4",
     );
     await addFault(page, 5, 2);
-    await expectEvent(page, "Producers cannot write");
+    await expectEvent(page, "Writes wait");
     await button(page, "▶ Play").click();
     await expect(page.locator(".drawing .message").first()).toBeAttached();
     await editScenario(page, { "load.csv": "other.csv" });
@@ -454,12 +454,12 @@ testBothBackends("the first version's link opens, and its fault can be deleted",
   await expect(editor(page)).toHaveValue(/no outage lasts longer/);
 });
 
-test("an outage has only earlier causes", async ({ serverUrl, open }) => {
+test("an outage has its spans as causes", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
   await openScenario(page, "new-disk-clears-elr");
-  const outage = page.locator("#events ol > li", { hasText: "Producers cannot write" }).first();
-  await expect(outage).toContainText("Broker 2 stopped at 3.002 s");
-  await expect(outage).not.toContainText("elected");
+  const outage = page.locator("#events ol > li", { hasText: "Writes wait" }).first();
+  await expect(outage).toContainText('broker 2 was not running (fault "stop-2")');
+  await expect(outage).toContainText("no replica could become the leader");
 });
 
 testBothBackends(
@@ -538,7 +538,8 @@ test("the verdict gives its reason, and Why? opens in view", async ({ serverUrl,
     const why = page.locator("#events details").nth(4);
     await why.evaluate((details) => details.parentNode.scrollIntoView({ block: "end" }));
     await why.getByText("Why?").click();
-    await expect(why.locator("li").last()).toBeInViewport({ ratio: 0.9 });
+    // The spans of a wait can be taller than the list, which then shows their start.
+    await expect(why.locator("li").first()).toBeInViewport({ ratio: 0.9 });
   }
 });
 
