@@ -148,7 +148,12 @@ fn counted_as_copy(loss: &Loss, broker: i32) -> Option<Cause> {
         // With these bugs, the old leader can still commit records after the new leader has begun to lead.
         let can_be_late = matches!(
             affected.cause,
-            Cause::Defect(Defect::StaleMinIsr | Defect::ForgottenProposal | Defect::LateProposal)
+            Cause::Defect(
+                Defect::StaleMinIsr
+                    | Defect::ForgottenProposal
+                    | Defect::LateProposal
+                    | Defect::UnassignedIsrMember
+            )
         );
         affected.broker == broker
             && (affected.event_index < loss.dropped_at || can_be_late)

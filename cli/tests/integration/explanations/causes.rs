@@ -512,3 +512,13 @@ fn a_fix_that_leaves_the_recovery_untested_confirms_nothing() {
     let replay = "isrlab replay untested-fix.toml --no-files --allow stuck-reassignment";
     lab().run_line(replay).code(1);
 }
+
+#[test]
+fn records_that_a_replaced_leader_commits_have_the_cause_of_its_earlier_ones() {
+    let replay = "isrlab replay late-commit-of-replaced-leader.toml --no-files --format json";
+    let results = lab().run_line(replay).code(1).json();
+    let findings = results["findings"].as_array().unwrap().iter();
+    let losses = findings.filter(|finding| finding["property"] == "committed-is-kept");
+    let causes: Vec<_> = losses.map(|finding| &finding["cause"]).collect();
+    assert_eq!(causes, ["unassigned-isr-member"]);
+}
