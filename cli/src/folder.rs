@@ -51,10 +51,12 @@ pub(crate) fn repeat_folder(original: &Path) -> String {
 }
 
 /// Returns `default`, and then `default-2`, `default-3` and so on. A command takes the first that it need not keep.
+/// They omit the folder of `--baseline`.
 pub(crate) fn numbered(default: String) -> impl Iterator<Item = PathBuf> {
     let first = PathBuf::from(&default);
     let later = (2..).map(move |number| format!("{default}-{number}").into());
-    std::iter::once(first).chain(later)
+    let all = std::iter::once(first).chain(later);
+    all.filter(|path| !paths::is_baseline(path))
 }
 
 /// Whether no default folder may be replaced. The GitHub action asks for that, so that each of its lines keeps its report.

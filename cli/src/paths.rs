@@ -100,11 +100,12 @@ pub(crate) fn add_inputs(paths: impl Iterator<Item = PathBuf>) -> Result<(), Run
         .try_for_each(|path| check_output(path))
 }
 
-/// Fails if `output` is an input, or contains one. Also fails if it overlaps the folder that is repeated.
+/// Fails if `output` is an input, or contains one. Also fails if it overlaps the folder that is repeated, or a baseline.
 pub(crate) fn check_output(output: &Path) -> Result<(), RunError> {
     let resolved = resolve(output);
-    if let Some(folder) = REPEATED.get()
-        && (resolved.starts_with(folder) || folder.starts_with(&resolved))
+    let mut folders = baselines().chain(REPEATED.get().cloned());
+    if let Some(folder) =
+        folders.find(|folder| resolved.starts_with(folder) || folder.starts_with(&resolved))
     {
         return Err(RunError::refused(format!(
             "writing {} would change the input folder {}; choose an output outside it",
@@ -122,6 +123,19 @@ pub(crate) fn check_output(output: &Path) -> Result<(), RunError> {
             input.display()
         ))),
     }
+}
+
+/// Returns the resolved folder of `--baseline`. It must not show an error either, even if clap rejects the arguments.
+fn baselines() -> impl Iterator<Item = PathBuf> {
+    let paths = raw_values("--baseline").into_iter();
+    paths
+        .filter(|path| path.is_dir())
+        .map(|path| resolve(&path))
+}
+
+/// Whether `path` is the folder of `--baseline`.
+pub(crate) fn is_baseline(path: &Path) -> bool {
+    baselines().any(|folder| folder == resolve(path))
 }
 
 /// Resolves links and `..` in a path whose folders may not exist yet.
@@ -151,10 +165,10 @@ pub(crate) fn raw_values(option: &str) -> Vec<PathBuf> {
     values.collect()
 }
 
-/// Returns the [raw values](raw_values) of an output `option`, unless they are in the folder that is repeated.
+/// Returns the [raw values](raw_values) of an output `option`, unless they are in the folder that is repeated, or in a baseline.
 pub(crate) fn raw_outputs(option: &str) -> Vec<PathBuf> {
     let args: Vec<_> = std::env::args_os().collect();
-    let mut repeated = Vec::new();
+    let mut repeated: Vec<_> = baselines().collect();
     for [previous, arg] in args.array_windows() {
         if args[1] == "replay" && previous != "--out" && previous != option {
             repeated.extend(arg.to_str().and_then(as_folder).map(resolve));

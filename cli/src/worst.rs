@@ -1,22 +1,20 @@
 //! `isrlab worst`: tries each fault of a table on the user's cluster, ranks them, and saves the worst as scenarios.
 
+use std::path::PathBuf;
+
 use clap::Args;
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::ranking;
-use isrlab_reports::table::{Identity, WorstTable, write_checks};
+use isrlab_reports::table::{Identity, WorstTable, write_baseline, write_checks};
 use isrlab_runner::folder::Folder;
 use isrlab_runner::fuzz::heavy_load;
 use isrlab_runner::worst::{self, WorstFaults};
-use isrlab_runner::{
-    Control, ExitCode, Plan, PlanResults, RankedRun, Ranking, Reason, Repeat, RunError, Status,
-};
+use isrlab_runner::{Baseline, ExitCode, Plan, PlanResults, RankedRun, Ranking, RunError, Status};
 use isrlab_scenarios::ByDefault;
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::event::NoObserver;
-use isrlab_sim::summary::MetricId;
-use isrlab_sim::wait::Wait;
+use itertools::chain;
 
 use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::output::Error;
@@ -26,19 +24,23 @@ use crate::{examples, interrupt};
 #[derive(Debug, Args)]
 #[command(
     mut_arg("scenario", |arg| arg.help("A scenario file with your cluster and its load, or a built-in scenario. Its faults are replaced")),
-    mut_arg("duration", |arg| arg.help("The least virtual time of a load that changes over time. Any other load ends when the cluster has recovered [default: the scenario's]")),
+    mut_arg("duration", |arg| arg.help("The virtual time at which the latest faults begin. Each run lasts until the cluster has recovered [default: the scenario's]")),
     mut_arg("strict", |arg| arg.help("Make the command a test even if nothing is expected. A test exits with 1 if one lost disk destroys acknowledged records, and with 3 if a topic, a setting or an expectation was not tested")),
 )]
 pub(crate) struct WorstArgs {
-    /// The most faults in one run: 1, or 2 to try pairs too. --set fuzz.kinds=crash,pause selects the kinds, and
-    /// --set fuzz.length.max=30s their length
+    /// The most faults in one run: 1, or 2 to try pairs too. --set fuzz.kinds=crash,pause selects the kinds,
+    /// --set fuzz.targets=broker,rack the targets, and --set fuzz.length.max=30s their length
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u8).range(1..=2))]
     faults: u8,
     /// Show the worst fault for several values of a setting, such as replica.lag.time.max.ms=5s,10s,30s. Repeat the
     /// option to run all combinations
     #[arg(long, value_name = "KEY=VALUES")]
     vary: Vec<String>,
-    /// Number of seeds for each single fault, and for the worst pairs [default: 3]
+    /// Fail if a fault does more harm than in this folder of an earlier `isrlab worst`, or if a setting gives up
+    /// durability. A check that the baseline fails too does not fail
+    #[arg(long, value_name = "FOLDER", conflicts_with = "vary")]
+    baseline: Option<PathBuf>,
+    /// Number of runs for each target of a single fault, and for the worst pairs [default: at least 3, and 20 for each fault]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000))]
     seeds: Option<u64>,
     #[command(flatten)]
@@ -50,10 +52,11 @@ pub(crate) struct WorstArgs {
 /// Plans the search, and runs it.
 pub(crate) fn worst(args: &WorstArgs) -> Result<ExitCode, Error> {
     let scenario = args.run.input.load(ByDefault::Compared)?;
-    let plan = args
-        .run
-        .plan(scenario, 1)
-        .into_worst(args.faults, &args.vary, args.seeds)?;
+    let baseline = args.baseline.as_deref().map(Baseline::open).transpose()?;
+    let plan =
+        args.run
+            .plan(scenario, 1)
+            .into_worst(args.faults, &args.vary, args.seeds, baseline)?;
     run(&args.run, &plan, &args.remote)
 }
 
@@ -74,8 +77,8 @@ pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<Exi
             let table = table_in(folder, |folder| {
                 WorstTable::create(folder, Identity::by_cell(plan))
             });
-            let find_reason = &mut |run: &_| find_reason(plan, run, driver.control);
-            driver.run(plan, WorstFaults { find_reason }, table)
+            let control = driver.control;
+            driver.run(plan, WorstFaults { control }, table)
         },
     )
 }
@@ -88,6 +91,9 @@ impl Report for Ranking {
     ) -> Result<Vec<Figure>, RunError> {
         save_scenarios(results, self, folder)?;
         write_checks(folder, Identity::by_cell(&results.plan), results)?;
+        if results.plan.baseline().is_some() {
+            write_baseline(folder, &results.plan, self)?;
+        }
         Ok(figure::of_worst(&results.plan, self))
     }
 
@@ -101,26 +107,6 @@ impl Report for Ranking {
     }
 }
 
-/// Repeats a run, and returns the reason for its longest outage; it is empty after an interrupt.
-fn find_reason(plan: &Plan, run: &RankedRun, control: Control<'_>) -> Result<Reason, RunError> {
-    if control.is_stopped() {
-        return Ok(Reason::default());
-    }
-    let repeat = Repeat::of(plan, run.cell, run.seed)?.ending_load_at(run.duration_ns);
-    let Some(mut run) = repeat.run(&mut NoObserver, &mut |_| !control.is_stopped())? else {
-        return Ok(Reason::default());
-    };
-    let longest = Wait::behind(
-        MetricId::UnavailableMsMax,
-        None,
-        &repeat.cell.spec,
-        &run.summary,
-    );
-    run.record.checks.clear();
-    run.explain_waits(&repeat.cell, longest.into_iter().collect(), control);
-    Ok(ranking::reason(&repeat.cell, &run).unwrap_or_default())
-}
-
 /// Saves each run that the table shows or that a violated check quotes, and gives those checks their commands.
 fn save_scenarios(
     results: &mut PlanResults,
@@ -128,9 +114,10 @@ fn save_scenarios(
     folder: &mut Folder,
 ) -> Result<(), RunError> {
     let plan = &results.plan;
-    let rows = ranking.rows.iter();
-    let shown = rows.flat_map(|row| row.runs().iter().chain([&row.worst]));
-    let mut runs: Vec<_> = shown.map(|shown| shown.run.clone()).collect();
+    let shown = ranking.rows.iter().flatten().map(|tally| &tally.worst);
+    let worse = ranking.comparisons.iter().flat_map(|fault| &fault.worse);
+    let worse = worse.map(|regression| &ranking.runs[&regression.worst]);
+    let mut runs: Vec<_> = chain!(shown, worse).cloned().collect();
     let violated = results
         .checks
         .iter()
@@ -141,7 +128,7 @@ fn save_scenarios(
         if ranking.files.contains_key(&(run.cell, run.seed)) {
             continue;
         }
-        let mut stem = plan.case(run.cell).name();
+        let mut stem = run.fault.name();
         if plan.profiles.len() > 1 {
             let profile = plan.profile(run.cell).name();
             stem += &format!(
@@ -186,6 +173,10 @@ fn scenario_text(plan: &Plan, run: &RankedRun) -> Result<String, RunError> {
             .map(|cause| cause.name().to_owned())
             .collect();
     }
+    // What the user accepts as not simulated, the saved run must accept too.
+    let allowed = plan.policy().gate.allow.into_iter();
+    file.allow
+        .extend(allowed.filter(|name| name.starts_with("not-simulated.")));
     if run.has_unavoidable_loss {
         file.expectations.clear();
         file.retain_invariants(|name| plan.gate.requires(name));
@@ -195,7 +186,7 @@ fn scenario_text(plan: &Plan, run: &RankedRun) -> Result<String, RunError> {
         title: format!(
             "{}: {}",
             file.title.trim_end_matches('.'),
-            ranking::clause(plan, run.cell)
+            ranking::run_clause(plan, run)
         ),
         seed: Some(run.seed),
         duration: SimDuration::from_nanos(run.duration_ns).into(),

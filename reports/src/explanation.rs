@@ -315,7 +315,7 @@ fn origin(value: &SettingValue) -> String {
 }
 
 /// Writes a value as `--set` accepts it. Milliseconds become seconds, without rounding.
-fn value(key: &str, value: &SettingValue) -> String {
+pub(crate) fn value(key: &str, value: &SettingValue) -> String {
     let millis = value.text.parse::<u64>().ok();
     match millis.filter(|_| key.ends_with(".ms")) {
         Some(millis @ ..1_000) => format!("{millis}ms"),

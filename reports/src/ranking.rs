@@ -1,48 +1,11 @@
 //! The words for the rows of `isrlab worst`, which its table and its figures share.
 
-use isrlab_runner::{Cell, Explained, FinishedRun, Plan, RankedRun, Ranking, RankingRow, Reason};
+use isrlab_runner::{Column, Plan, RankedRun, Ranking, Reading, Reason, Tally};
+use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
-use crate::human::{self, count, counted};
-
-/// A row names at most this many of its single faults, and counts the others.
-const NAMED_MAX: usize = 3;
-/// A summary of a run leaves out a shorter stall of its readers.
-const STALL_MIN_MS: f64 = 1_000.0;
-
-/// Says what happens in the case of one cell, such as `a leader pauses`.
-pub fn clause(plan: &Plan, cell: usize) -> String {
-    let (subject, predicate) = plan.case(cell).clause();
-    format!("{subject} {predicate}")
-}
-
-/// Names the faults of a row, such as `a leader pauses, is isolated or loses power (and 2 more)`.
-pub(crate) fn label(plan: &Plan, row: &RankingRow) -> String {
-    // The worst fault comes first, because the row has its reason and its scenario.
-    let clauses = row
-        .cells
-        .iter()
-        .map(|&cell| plan.case(cell).clause())
-        .unique()
-        .collect_vec();
-    let (subject, _) = &clauses[0];
-    let is_pair = plan.case(row.worst.run.cell).pair.is_some();
-    let same_subject = clauses.iter().filter(|(other, _)| other == subject);
-    let named = same_subject.take(if is_pair || row.is_rest { 1 } else { NAMED_MAX });
-    let predicates = named.map(|(_, predicate)| predicate).collect_vec();
-
-    let more = match clauses.len() - predicates.len() {
-        0 => String::new(),
-        _ if row.is_rest => format!(" (the worst of {} other faults)", count(clauses.len())),
-        more => format!(" (and {} more)", count(more)),
-    };
-    match &predicates[..] {
-        [rest @ .., last] if !rest.is_empty() => {
-            format!("{subject} {} or {last}{more}", rest.iter().join(", "))
-        }
-        _ => format!("{subject} {}{more}", predicates[0]),
-    }
-}
+use crate::human::{self, joined, listed};
+use crate::wording;
 
 /// Names the profile and the values of a cell, as far as the plan has several.
 pub(crate) fn combination(plan: &Plan, cell: usize) -> String {
@@ -50,107 +13,138 @@ pub(crate) fn combination(plan: &Plan, cell: usize) -> String {
     profile.into_iter().chain(plan.settings(cell)).join(", ")
 }
 
-/// Formats a time of a run. `is_open` says that the wait never ended.
-pub(crate) fn time(ms: f64, is_open: bool) -> String {
-    let bound = if is_open { "≥ " } else { "" };
-    format!("{bound}{}", human::measured(ms))
+/// Names the targets of the case of a cell, such as `broker 1; rack b`.
+pub(crate) fn targets(plan: &Plan, cell: usize) -> String {
+    plan.case(cell).targets().join("; ")
 }
 
-/// Sums up the harm of a run, such as `42.55 s, readers 40.10 s, 10 lost`.
-pub(crate) fn harm(run: &RankedRun) -> String {
-    let records = [(run.damage.failed, "failed"), (run.damage.lost, "lost")];
-    let records = records.iter().filter(|(records, _)| *records > 0.0);
-    let records = records.map(|(records, what)| format!("{} {what}", count(*records)));
-    let outage = time(run.damage.outage_ms, run.is_open);
-    let stall_ms = run.damage.stall_ms;
-    let stall =
-        (stall_ms >= STALL_MIN_MS).then(|| format!("readers {}", time(stall_ms, run.is_open)));
-    chain!([outage], stall, records).join(", ")
+/// Says what happens in one run, such as `a rack pauses (rack b, at 5 s, seed 14)`.
+pub fn run_clause(plan: &Plan, run: &RankedRun) -> String {
+    let start = human::length(plan.case(run.cell).start);
+    let targets = targets(plan, run.cell);
+    format!(
+        "{} ({targets}, at {start}, seed {})",
+        run.fault.clause(),
+        run.seed
+    )
 }
 
-/// Returns the partition that a run harmed most, if the cluster has several topics; otherwise it is empty.
-pub(crate) fn partition<'a>(plan: &Plan, Explained { run, reason, .. }: &'a Explained) -> &'a str {
-    match &run.violation {
-        _ if plan.scenario.file().topics.len() < 2 => "",
-        Some(violation) => &violation.partition,
-        None => &reason.partition,
+/// Returns the heading of a column, such as `longest outage of topic payments`.
+pub(crate) fn title(column: &Column) -> String {
+    let label = match column.metric {
+        MetricId::UnavailableMsMax => "longest outage",
+        MetricId::ConsumerGapMsMax => "reader's pause",
+        MetricId::RecordsFailed => "records failed",
+        MetricId::RecordsLost => "records lost",
+        other => other.metric().label,
+    };
+    let lowest = if column.shows_lowest { "lowest " } else { "" };
+    joined(
+        &format!("{lowest}{label}"),
+        " of ",
+        column.subject.as_deref().unwrap_or_default(),
+    )
+}
+
+/// Formats a value. `≥` marks a wait that never ended, and `!` a loss that Kafka does not promise to prevent.
+pub(crate) fn value(column: &Column, reading: Reading) -> String {
+    let bound = if reading.is_lower_bound { "≥ " } else { "" };
+    let mark = if reading.is_unpromised { "!" } else { "" };
+    format!(
+        "{bound}{}{mark}",
+        wording::measured(column.metric.into(), reading.value)
+    )
+}
+
+/// Lists the values of a tally that are limited or above 0, such as `longest outage 42.55 s, records lost 10`.
+pub(crate) fn harm(ranking: &Ranking, tally: &Tally) -> String {
+    let values = ranking.columns.iter().zip(&tally.values);
+    let mut shown = values.filter_map(|(column, reading)| {
+        let reading = reading.filter(|reading| reading.value != 0.0 || column.shows_lowest)?;
+        let value = value(column, reading);
+        Some(match (column.metric, &column.subject) {
+            (MetricId::UnavailableMsMax, None) => value,
+            (MetricId::ConsumerGapMsMax, None) => format!("readers {value}"),
+            (MetricId::RecordsFailed, None) => format!("{value} failed"),
+            (MetricId::RecordsLost, None) => format!("{value} lost"),
+            _ => format!("{} {value}", title(column)),
+        })
+    });
+    match shown.join(", ") {
+        text if text.is_empty() => "no harm".to_owned(),
+        text => text,
     }
 }
 
-/// Returns where and why the first explained wait of a run happened; `None` without any.
-pub fn reason(cell: &Cell, run: &FinishedRun) -> Option<Reason> {
-    let wait = run.waits.first()?;
-    let mut partitions = cell.layout.partitions.iter().zip(cell.spec.partitions());
-    let (_, partition) = partitions.find(|(name, _)| name.to_string() == wait.partition)?;
-
-    // The spans say that the broker was not running, but not that the fault had restarted it.
-    let text = if wait.is_open && run.summary.broker_timeouts > 0 {
-        "a broker gives up and exits".to_owned()
-    } else {
-        crate::wait::summary(wait)
+/// Gives the bug, the setting or the wait behind the harm that ranks a run; it may be empty.
+pub(crate) fn why(plan: &Plan, ranking: &Ranking, run: &RankedRun) -> String {
+    let has_topics = plan.scenario.file().topics.len() > 1;
+    let with_partition = |partition: &str, text: String| match has_topics {
+        true => format!("{partition}: {text}"),
+        false => text,
     };
-    Some(Reason {
-        partition: wait.partition.clone(),
-        replication: (
-            partition.replicas.len(),
-            partition.min_isr(&cell.spec.replication),
-        ),
-        text,
-    })
-}
 
-/// Gives the [`partition`], and the bug, the setting or the reason behind the harm of a run; it may be empty.
-pub(crate) fn why(plan: &Plan, shown: &Explained) -> String {
-    let text = match &shown.run.violation {
-        None if shown.run.damage.mainly_stalls_readers() => {
-            human::joined(&shown.reason.text, "; ", "readers wait longest")
-        }
-        None => shown.reason.text.clone(),
-        Some(violation) => {
-            let cause = violation.cause.name();
-            match &violation.allowed_by {
-                Some(setting) if setting != cause => format!("{cause} with {setting}"),
-                _ if cause == "unknown" => "a violation with an unknown cause".to_owned(),
-                _ => cause.to_owned(),
+    let of_violation = run.violation.as_ref().map(|violation| {
+        let cause = violation.cause.name();
+        let text = match &violation.allowed_by {
+            Some(setting) if setting != cause => format!("{cause} with {setting}"),
+            _ if cause == "unknown" => "a violation with an unknown cause".to_owned(),
+            _ => cause.to_owned(),
+        };
+        with_partition(&violation.partition, text)
+    });
+    let of_wait = ranking.reasons.get(&run.id()).map(|reason| {
+        let text = with_partition(&reason.wait.partition, causes(plan, run, reason));
+        // No single wait explains some metrics. The reason must not seem to be about one of those.
+        match run.harms.first() {
+            Some(&first) if first != reason.column => {
+                format!("{}: {text}", title(&ranking.columns[reason.column]))
             }
+            _ if reason.column != 0
+                && ranking.columns[reason.column].metric == MetricId::ConsumerGapMsMax =>
+            {
+                format!("readers: {text}")
+            }
+            _ => text,
         }
-    };
-    human::joined(partition(plan, shown), ": ", &text)
+    });
+    chain!(of_wait, of_violation).join("; ")
 }
 
-/// Gives [`why`] for the run that a `row` shows under one profile.
-///
-/// A row merges several faults, and readers blame the one that its [`label`] names first. If that fault never causes
-/// the run's violation under this profile, the text also names the fault that did.
-pub(crate) fn why_in_row(
-    plan: &Plan,
-    ranking: &Ranking,
-    row: &RankingRow,
-    shown: &Explained,
-) -> String {
-    let why = why(plan, shown);
-    let Some(cause) = shown.run.cause() else {
-        return why;
-    };
-
-    let first = plan.case(row.cells[0]).clause();
-    let is_caused_by_first = ranking.runs[&plan.combination_of(shown.run.cell)]
-        .iter()
-        .any(|run| run.cause() == Some(cause) && plan.case(run.cell).clause() == first);
-    if is_caused_by_first {
-        why
-    } else {
-        format!("{why}, when {}", clause(plan, shown.run.cell))
+/// Sums up the wait of a run.
+fn causes(plan: &Plan, run: &RankedRun, reason: &Reason) -> String {
+    if reason.has_exited {
+        return "a broker gives up and exits".to_owned();
     }
-}
+    let summary = crate::wait::summary(&reason.wait);
+    let (case, Ok(cases)) = (plan.case(run.cell), plan.cases(run.cell)) else {
+        return summary;
+    };
 
-/// Says how many seeds ran, such as `3 seeds each`.
-pub(crate) fn seeds(plan: &Plan) -> String {
-    let seeds = counted(plan.seeds.count, "seed");
-    let has_pairs = plan.faults_max() > Some(1);
-    if has_pairs && plan.seeds.count > 1 {
-        format!("{seeds} for each single fault and for the worst pairs")
-    } else {
-        format!("{seeds} each")
+    // No setting of the cluster helps a client that is isolated with its rack.
+    let Some(rack) = case.isolated_rack() else {
+        return summary;
+    };
+    let producers = cases
+        .spec
+        .producers
+        .iter()
+        .map(|own| ("producer", &own.name, &own.host));
+    let consumers = cases
+        .spec
+        .consumers
+        .iter()
+        .map(|own| ("consumer", &own.name, &own.host));
+    let inside = chain!(producers, consumers).filter(|(_, name, host)| {
+        host.rack.as_deref() == Some(rack) && reason.wait.clients.contains(name)
+    });
+    match &inside
+        .take(3)
+        .map(|(kind, name, _)| format!("the {kind} {name}"))
+        .collect_vec()[..]
+    {
+        [] => summary,
+        [only] => format!("{only} runs in rack {rack}; {summary}"),
+        several => format!("{} run in rack {rack}; {summary}", listed(several)),
     }
 }

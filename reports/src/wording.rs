@@ -377,6 +377,8 @@ fn verb(check: &Check) -> &'static str {
         (.., Some(Excuse::AllowedByName)) => " is violated but allowed",
         (.., Some(Excuse::KnownRisk)) => " is violated by a known bug",
         (.., Some(Excuse::Expected)) => " is violated as expected",
+        (.., Some(Excuse::AsInBaseline)) => " is violated, as in the baseline",
+        (Baseline, ..) => ": failed",
         (Expectation | SelfCheck, ..) => " failed",
         _ => " is violated",
     }

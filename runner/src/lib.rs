@@ -23,15 +23,17 @@ pub use execution::effects::{Effect, EffectKind, KeyStep, RANKED_KEYS_MIN};
 pub use execution::evaluate::of_expectation;
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{
-    Cell, FaultDimension, Find, Mode, Plan, RestoredPlan, Seeds, options, quoted,
+    Baseline, Cell, FaultDimension, Find, Mode, Plan, RestoredPlan, Seeds, options, quoted,
 };
 pub use execution::ranking::{
-    Damage, Explained, MainViolation, RankedRun, Ranking, RankingRow, Reason,
+    Column, FaultComparison, MainViolation, RankedRun, Ranking, Reading, Reason, Regression, RunId,
+    Tally,
 };
 pub use execution::repeat::Repeat;
 pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};
 pub use execution::run::{
-    FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, run, run_unobserved, simulate,
+    FinishedRun, FormulaRecord, ProducerRecord, RunRecord, Sampling, SubjectValue, run,
+    run_unobserved, simulate,
 };
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};

@@ -49,6 +49,7 @@ pub use kafka::versions::versions_with;
 pub use library::{LibraryEntry, RULE_TRIAL, STARTER, library, library_groups, rule_library};
 pub use reference::{keys_of, markdown, reference};
 pub use scenario::changes::{ByDefault, Changes, key_value};
+pub use scenario::differences::ChangedKey;
 pub use scenario::keys::SettingValue;
 pub use scenario::load::OutsideFiles;
 pub use scenario::provenance::Provenance;

@@ -247,12 +247,16 @@ def sweep(scenario: Scenario, *, vary: Any = None, find: Any = None, **options: 
     return _run("sweep", scenario, vary=_axes(vary), find=find, **options)
 
 
-def worst(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
-    """Tries every kind of fault on every role in your cluster, and ranks the results.
+def worst(
+    scenario: Scenario, *, vary: Any = None, baseline: Result | _Path | None = None, **options: Any
+) -> Result:
+    """Tries every kind of fault on every broker and rack of your cluster, and ranks the results.
 
     `faults=2` tries pairs too, and `vary` is as in `sweep`. `table("worst")` has every run.
+    With an earlier result or its folder as `baseline`, the result is false if a fault does more harm.
     """
-    return _run("worst", scenario, vary=_axes(vary), **options)
+    folder = baseline.folder if isinstance(baseline, Result) else baseline
+    return _run("worst", scenario, vary=_axes(vary), baseline=folder, **options)
 
 
 def fuzz(scenario: Scenario | None = None, **options: Any) -> Result:

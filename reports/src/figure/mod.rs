@@ -70,7 +70,12 @@ pub fn of_thresholds(results: &PlanResults, found: &[Threshold]) -> Vec<Figure> 
 
 /// Builds the figures of `isrlab worst`.
 pub fn of_worst(plan: &Plan, ranking: &Ranking) -> Vec<Figure> {
-    with_inputs(worst::figures(plan, ranking), plan, seeds_text(plan.seeds))
+    let runs: u64 = ranking.tallies.values().map(|tally| tally.runs).sum();
+    with_inputs(
+        worst::figures(plan, ranking),
+        plan,
+        crate::human::counted(runs, "run"),
+    )
 }
 
 fn seeds_text(seeds: Seeds) -> String {

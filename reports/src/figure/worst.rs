@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use isrlab_runner::worst::{Kind, Role};
-use isrlab_runner::{Explained, Plan, RankedRun, Ranking, RankingRow};
+use isrlab_runner::{Plan, Ranking, Reading, Tally};
+use isrlab_sim::summary::MetricId;
+use isrlab_sim::summary::metric::MetricUnit;
 use itertools::Itertools;
 
 use super::chart::heat;
@@ -13,24 +15,28 @@ use super::scale::Scale;
 use crate::{human, ranking};
 
 /// The most rows of the chart. With `--vary`, these are the best combinations.
-const ROWS_MAX: usize = 24;
+const ROWS_MAX: usize = 48;
 /// The most maps: one for each of the first combinations.
 const MAPS_MAX: usize = 4;
 /// The x axis is this many times the longest bar, which leaves room for its label.
-const AXIS_FACTOR: f64 = 2.0;
+const AXIS_FACTOR: f64 = 1.4;
 /// The colour bar has this many steps. It ends at twice the length of a fault, because only a bug lasts longer.
 const COLOUR_STEPS: u32 = 4;
 /// Above this fraction of the colour bar, a cell is dark enough for white text.
 const DARK_FRACTION: f64 = 0.55;
 
-/// The name in the legend, and the colour, of a run that lost records or never recovered.
-fn violation_style(run: &RankedRun) -> Option<(&'static str, &'static str)> {
-    match &run.violation {
-        None => None,
-        Some(violation) if violation.is_unpromised => {
-            Some(("a loss that Kafka does not promise to prevent", "#f5c55f"))
-        }
-        Some(_) => Some(("a loss, or no recovery", VERMILION)),
+/// Returns the most records that a run of a tally lost; `None` without a loss.
+fn loss(ranking: &Ranking, tally: &Tally) -> Option<Reading> {
+    let lost = tally.values[ranking.column_of(MetricId::RecordsLost)?];
+    lost.filter(|lost| lost.value > 0.0)
+}
+
+/// Returns the name in the legend, and the colour, of a loss.
+fn loss_style(lost: Reading) -> (&'static str, &'static str) {
+    if lost.is_unpromised {
+        ("with a loss that Kafka allows", "#f5c55f")
+    } else {
+        ("with a loss", VERMILION)
     }
 }
 
@@ -42,27 +48,23 @@ pub(super) fn figures(plan: &Plan, ranking: &Ranking) -> Vec<Figure> {
         .collect()
 }
 
-/// Builds a bar for each row of the table and each profile, below the name of its fault.
+/// Builds a bar for each row of the table and each profile, below the name of its fault. It shows the table's first time.
 fn chart(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
-    let in_order = ranking
-        .rows
+    let mut columns = ranking.columns.iter();
+    let column =
+        columns.position(|column| column.metric.metric().unit == MetricUnit::Milliseconds)?;
+    let rows = &ranking.rows[..ranking.rows.len().min(ROWS_MAX)];
+    let times = rows
         .iter()
-        .sorted_by_key(|row| plan.axes.is_empty() && row.worst.run.is_unpromised());
-    let rows = in_order.take(ROWS_MAX).collect_vec();
-    let outages = rows
-        .iter()
-        .flat_map(|row| row.runs())
-        .map(|shown| shown.highest.damage.outage_ms);
-    let longest_ms = outages.reduce(f64::max)?;
+        .flatten()
+        .filter_map(|tally| tally.values[column]);
+    let longest_ms = times.map(|time| time.value).reduce(f64::max)?;
 
-    let mut caption = vec![
-        "Each bar has the highest values of its faults. Lost and failed records rank before outages."
-            .to_owned(),
-    ];
+    let mut caption = vec!["The bars have the order and the values of the table.".to_owned()];
     if rows.len() < ranking.rows.len() {
         caption.push(format!(
-            "{} worse combinations are left out.",
-            ranking.rows.len() - rows.len()
+            "Its last {} are left out.",
+            human::counted(ranking.rows.len() - rows.len(), "row")
         ));
     }
     Some(Figure {
@@ -70,13 +72,16 @@ fn chart(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
         title: if plan.axes.is_empty() {
             "the worst faults"
         } else {
-            "the worst fault of each combination"
+            "the worst of each combination"
         }
         .to_owned(),
-        x_title: "longest outage of a partition".to_owned(),
+        x_title: ranking::title(&ranking.columns[column]),
         x_range: (0.0, AXIS_FACTOR * longest_ms.max(1e3)),
         panels: vec![Panel {
-            rows: rows.iter().map(|row| bars_of(plan, row)).collect(),
+            rows: rows
+                .iter()
+                .map(|row| bars_of(plan, ranking, row, column))
+                .collect(),
             ..Panel::default()
         }],
         caption,
@@ -84,40 +89,33 @@ fn chart(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
     })
 }
 
-fn bars_of(plan: &Plan, row: &RankingRow) -> FigureRow {
-    let partition = ranking::partition(plan, &row.worst);
-    let mut title = human::joined(partition, ": ", &ranking::label(plan, row));
-    let mut lanes = vec![String::new(); row.runs().len()];
-    if plan.axes.is_empty() {
-        let names = row
-            .runs()
-            .iter()
-            .map(|shown| ranking::combination(plan, shown.run.cell));
-        lanes = names.collect();
+fn bars_of(plan: &Plan, ranking: &Ranking, row: &[Tally], column: usize) -> FigureRow {
+    let names = row
+        .iter()
+        .map(|tally| ranking::combination(plan, tally.worst.cell));
+    let (title, lanes) = if plan.axes.is_empty() {
+        (row[0].worst.fault.clause(), names.collect())
     } else {
-        title = format!(
-            "{}: {title}",
-            ranking::combination(plan, row.worst.run.cell)
-        );
-    }
+        (names.collect(), vec![String::new()])
+    };
 
-    let series =
-        row.runs()
-            .iter()
-            .enumerate()
-            .flat_map(|(lane, Explained { highest: run, .. })| {
-                let (name, colour) = violation_style(run).unwrap_or(("an outage", BLUE));
-                let span = (0.0, run.damage.outage_ms);
-                let label = Data::Label {
-                    beside: span,
-                    lane: lane as f64,
-                    text: ranking::harm(run),
-                };
-                [
-                    bars(name, colour, lane, FULL_BAR, vec![span]),
-                    Series::new("", INK, label),
-                ]
-            });
+    let times = row
+        .iter()
+        .enumerate()
+        .filter_map(|(lane, tally)| Some((lane, tally, tally.values[column]?)));
+    let series = times.flat_map(|(lane, tally, time)| {
+        let (name, colour) = loss(ranking, tally).map_or(("without a loss", BLUE), loss_style);
+        let span = (0.0, time.value);
+        let label = Data::Label {
+            beside: span,
+            lane: lane as f64,
+            text: ranking::value(&ranking.columns[column], time),
+        };
+        [
+            bars(name, colour, lane, FULL_BAR, vec![span]),
+            Series::new("", INK, label),
+        ]
+    });
     FigureRow::new(&title, Scale::categories(lanes), series)
 }
 
@@ -137,26 +135,26 @@ fn column_label(kind: Kind) -> &'static str {
     }
 }
 
-/// The worst run of each first fault and each kind of second fault.
-type WorstPairs<'a> = BTreeMap<((Role, Kind), Kind), &'a RankedRun>;
+/// The pairs with each first fault and each kind of second fault.
+type WorstPairs = BTreeMap<((Role, Kind), Kind), Tally>;
 
 /// Builds a map for each combination; `None` without pairs.
 fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
-    let mut maps: Vec<(usize, WorstPairs<'_>)> = Vec::new();
-    for (&combination, runs) in ranking.runs.iter().take(MAPS_MAX) {
-        let mut worst = WorstPairs::new();
-        // A violated guarantee is worse than any loss that Kafka allows.
-        for run in runs
-            .iter()
-            .sorted_by_key(|run| run.violation.is_none() || run.is_unpromised())
-        {
-            let case = plan.case(run.cell);
-            if let Some(pair) = &case.pair {
-                worst.entry((case.first(), pair.kind())).or_insert(run);
-            }
-        }
-        maps.push((combination, worst));
+    let pairs = ranking
+        .tallies
+        .iter()
+        .filter_map(|(&(fault, combination), tally)| {
+            let (_, kind, _) = fault.second?;
+            Some(((combination, (fault.first, kind)), tally))
+        });
+    let mut maps: BTreeMap<usize, WorstPairs> = BTreeMap::new();
+    for ((combination, cell), tallies) in pairs.into_group_map() {
+        maps.entry(combination)
+            .or_default()
+            .insert(cell, ranking.sum(tallies)?);
     }
+    let combinations = maps.len();
+    let maps = maps.into_iter().take(MAPS_MAX).collect_vec();
 
     let keys = maps.iter().flat_map(|(_, worst)| worst.keys().copied());
     let firsts = keys
@@ -180,10 +178,10 @@ fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
         .map(|(role, kind)| format!("{}: {}", role.name(), kind.name().replace('-', " ")));
     let y = Scale::categories(y_labels);
     let panels = maps.iter().map(|(combination, worst)| {
-        let cells = worst.iter().map(|((first, second), run)| {
+        let cells = worst.iter().map(|((first, second), tally)| {
             let column = seconds.partition_point(|other| other < second);
             let lane = firsts.partition_point(|other| other < first);
-            map_cell((column as f64, lane as f64), run, end_ms)
+            map_cell((column as f64, lane as f64), ranking, tally, end_ms)
         });
         Panel {
             title: ranking::combination(plan, *combination),
@@ -195,13 +193,13 @@ fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
     let styles = maps
         .iter()
         .flat_map(|(_, worst)| worst.values())
-        .filter_map(|run| violation_style(run));
+        .filter_map(|tally| loss(ranking, tally).map(loss_style));
     let legend = styles
         .unique()
         .map(|(name, colour)| Series::new(name, colour, Data::Spans(ALL, Vec::new())));
     let fractions = (0..=COLOUR_STEPS).map(|step| f64::from(step) / f64::from(COLOUR_STEPS));
     let mut caption = vec![
-        "Each cell has the worst run over all targets and start times of the second fault. An empty cell has no pair.".to_owned(),
+        "Each cell has the longest outage over all targets and start times of the second fault, or any loss. An empty cell has no pair.".to_owned(),
     ];
     let short_words = seconds.iter().filter_map(|kind| match kind {
         Kind::CutFromBrokers => Some("Peers are the other brokers."),
@@ -214,10 +212,10 @@ fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
             .map(str::to_owned)
             .reduce(|all, next| all + " " + &next),
     );
-    if ranking.runs.len() > MAPS_MAX {
+    if combinations > MAPS_MAX {
         caption.push(format!(
             "{} more combinations are in worst.csv.",
-            ranking.runs.len() - MAPS_MAX
+            combinations - MAPS_MAX
         ));
     }
 
@@ -241,22 +239,29 @@ fn map(plan: &Plan, ranking: &Ranking) -> Option<Figure> {
     })
 }
 
-/// Builds the cell of a run. The colour bar ends at `end_ms`.
-fn map_cell(at: (f64, f64), run: &RankedRun, end_ms: f64) -> Series {
-    let outage_ms = run.damage.outage_ms;
+/// Builds the cell of some pairs. The colour bar ends at `end_ms`.
+fn map_cell(at: (f64, f64), ranking: &Ranking, tally: &Tally, end_ms: f64) -> Series {
+    let outage = ranking
+        .column_of(MetricId::UnavailableMsMax)
+        .and_then(|column| tally.values[column]);
+    let outage_ms = outage.map_or(0.0, |outage| outage.value);
     let fraction = (outage_ms / end_ms).min(1.0);
-    let (colour, is_dark) = match violation_style(run) {
-        Some((_, colour)) => (colour.to_owned(), !run.is_unpromised()),
-        None => (heat(fraction), fraction > DARK_FRACTION),
-    };
-    let text = if run.damage.lost > 0.0 {
-        "loss".to_owned()
+    let bound = if outage.is_some_and(|outage| outage.is_lower_bound) {
+        "≥"
     } else {
-        format!(
-            "{}{:.0} s",
-            if run.is_open { "≥" } else { "" },
-            outage_ms / 1e3
-        )
+        ""
+    };
+    let (text, colour, is_dark) = match loss(ranking, tally) {
+        Some(lost) => (
+            "loss".to_owned(),
+            loss_style(lost).1.to_owned(),
+            !lost.is_unpromised,
+        ),
+        None => (
+            format!("{bound}{:.0} s", outage_ms / 1e3),
+            heat(fraction),
+            fraction > DARK_FRACTION,
+        ),
     };
 
     let cell = Data::Cell {

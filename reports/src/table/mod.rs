@@ -24,4 +24,4 @@ pub use format::writer as csv_writer;
 pub use plan::Identity;
 pub use reference::output_reference;
 pub use thresholds::write_thresholds;
-pub use worst::WorstTable;
+pub use worst::{WorstTable, write_baseline};

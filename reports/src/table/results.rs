@@ -62,7 +62,7 @@ impl SummaryRow {
 }
 
 /// Formats a metric's value, with times in milliseconds.
-fn metric_field(value: MetricValue) -> String {
+pub(super) fn metric_field(value: MetricValue) -> String {
     match value {
         MetricValue::Nanos(nanos) => MillisCell(nanos).to_string(),
         value => value.to_string(),

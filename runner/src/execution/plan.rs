@@ -32,7 +32,8 @@ pub use self::command::{options, quoted};
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
 pub(crate) use self::size::RUNS_MAX;
-pub use self::worst::FaultDimension;
+pub(crate) use self::worst::COMPARED_RUNS_MAX;
+pub use self::worst::{Baseline, FaultDimension};
 use crate::execution::command_kind::CommandKind;
 use crate::execution::layout::Layout;
 use crate::{Control, Gate, Policy, RunError, Source, Statistic, Strictness, VERSION, parallel};
@@ -130,6 +131,12 @@ struct StoredPlan {
     /// `--faults` of `isrlab worst`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     faults: Option<u8>,
+    /// Whether `isrlab worst` has no `--seeds`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_default_seeds: bool,
+    /// The folder of `--baseline`, and its plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    baseline: Option<(String, Box<StoredPlan>)>,
     /// The arguments of `--find` and `--where`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     find: Option<String>,
@@ -494,7 +501,7 @@ impl Plan {
                 // The expectations of a built-in scenario describe the simulation. Real brokers show only some.
                 Mode::Reproduce => false,
                 // Other faults change a built-in scenario.
-                Mode::Worst(_) => false,
+                Mode::Worst(_) => self.baseline().is_some(),
                 _ => self.has_applying_expectation(),
             };
         Strictness::of(self.strict, &self.gate, expects_something)
@@ -572,8 +579,8 @@ impl Plan {
     /// # Errors
     /// If the scenario is invalid with the values of this cell.
     pub fn prepare(&self, number: usize) -> Result<Cell, RunError> {
-        if let Some(case) = self.case_number(number) {
-            return self.prepare_case(number, case);
+        if self.block(number).is_some() {
+            return self.prepare_case(number);
         }
         let build = |scenario| self.cell_with(number, scenario);
         if self.axes.is_empty() {
@@ -713,6 +720,10 @@ impl Plan {
                 .map(|axis| axis.source_text().to_owned())
                 .collect(),
             faults: self.faults_max(),
+            has_default_seeds: self.has_default_seeds(),
+            baseline: self
+                .baseline()
+                .map(|Baseline { folder, plan }| (folder.clone(), Box::new(plan.stored(None)))),
             find: self.searched_range().map(str::to_owned),
             condition: self
                 .condition()
@@ -746,11 +757,19 @@ impl Plan {
             .map_err(invalid)?;
 
         let reference = scenario.layers()[0].origin().to_owned();
+        let baseline = stored.baseline.map(|(folder, stored)| {
+            let plan = Plan::from_stored(*stored, Provenance::default())?;
+            Ok::<_, RunError>(Baseline { folder, plan })
+        });
         let mode = match (stored.kind, stored.faults) {
             (CommandKind::Replay, _) if stored.is_trial => Mode::FurtherSeeds(stored.seeds),
             (CommandKind::Replay, _) => Mode::Replay,
             (CommandKind::Sweep, _) => Mode::Sweep,
-            (CommandKind::Worst, Some(faults_max)) => Mode::Worst(FaultDimension::new(faults_max)),
+            (CommandKind::Worst, Some(faults_max)) => Mode::Worst(FaultDimension::new(
+                faults_max,
+                stored.has_default_seeds,
+                baseline.transpose()?,
+            )),
             (CommandKind::Fuzz, _) => Mode::Fuzz(Shrinking::On),
             _ => return Err(invalid("it is not a plan of simulated runs")),
         };

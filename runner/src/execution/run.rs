@@ -88,6 +88,7 @@ impl FinishedRun {
                 .collect(),
             producers: ProducerRecord::all(cell, &summary),
             formulas: FormulaRecord::all(cell, &summary),
+            subjects: SubjectValue::all(cell, &summary),
             checks,
             meets_condition: cell
                 .condition
@@ -198,6 +199,38 @@ impl FormulaRecord {
     }
 }
 
+/// The value of a metric for the records that an expectation names.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SubjectValue {
+    pub(crate) metric: MetricId,
+    /// The value of `of`.
+    pub(crate) subject: String,
+    pub(crate) value: Option<MetricValue>,
+    pub(crate) is_lower_bound: bool,
+}
+
+impl SubjectValue {
+    fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
+        let mut values = Vec::new();
+        if !matches!(cell.policy.source, Source::FaultTable(_)) {
+            return values;
+        }
+        for expectation in cell.scenario.expectations() {
+            let Some((subject, subset)) = expectation.subject().zip(expectation.subset()) else {
+                continue;
+            };
+            let own = summary.select(subset);
+            values.extend(expectation.metrics().iter().map(|metric| SubjectValue {
+                metric: metric.id,
+                subject: subject.to_owned(),
+                value: metric.value(&own),
+                is_lower_bound: metric.has_open_wait(&own),
+            }));
+        }
+        values
+    }
+}
+
 /// The part of a run that every command keeps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
@@ -223,6 +256,9 @@ pub struct RunRecord {
     /// The results of each formula for the lag, in the order of the reports. Empty in a search, and for a real run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub formulas: Vec<FormulaRecord>,
+    /// In `isrlab worst`: the value of each metric that an expectation limits for a topic or a producer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subjects: Vec<SubjectValue>,
     /// The checks of the run's properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     /// Whether the run meets the condition of `--where`; `None` without one, or if the run does not decide it.

@@ -3,17 +3,19 @@
 //! - `table` has the kinds of faults and the roles that they hit.
 //! - `target` turns a kind and a role into the `[[fault]]` table for one cluster.
 //! - `template` is the user's scenario without its faults.
-//! - `stakes` measures how many records depend on a target.
-//! - `classes` chooses one of each class of equivalent targets.
-//! - `cases` lists the single faults and the pairs of `isrlab worst`.
+//! - `aims` finds the partitions with clients, and those at which pairs aim.
+//! - `starts` chooses the times at which faults begin.
+//! - `case` is one fault or pair with its targets, and `cases` lists those of a cluster.
 
+mod aims;
+mod case;
 mod cases;
-mod classes;
-mod stakes;
+mod starts;
 pub(crate) mod table;
 pub(crate) mod target;
 pub(crate) mod template;
 
+pub use case::{Case, FaultId, Timing};
+pub use cases::Cases;
 pub(crate) use cases::{CASES_MAX, SECOND_LENGTH};
-pub use cases::{Case, Cases, Pair, Timing};
 pub use table::{Kind, Role, SLOW_DISK_EXTRA};

@@ -1,6 +1,6 @@
 //! The table of faults: each [`Kind`] can hit each [`Role`]. The fuzzer's [`CLASSICS`] are sequences of them.
 
-use isrlab_scenarios::file::FaultKind;
+use isrlab_scenarios::file::{Cut, FaultKind, SearchKind, SearchTarget};
 use isrlab_sim::engine::SimDuration;
 use strum::VariantArray;
 
@@ -8,7 +8,7 @@ use strum::VariantArray;
 pub const SLOW_DISK_EXTRA: SimDuration = SimDuration::from_secs(2);
 
 /// What happens to the nodes of a [`Role`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, VariantArray)]
 pub enum Kind {
     /// The process is killed.
     Crash,
@@ -34,35 +34,27 @@ pub enum Kind {
     RollingRestart,
 }
 
-/// The columns of the table for one [`Kind`].
-struct Row {
-    fault: FaultKind,
-    name: &'static str,
-    /// What one node does, and what several do.
-    predicates: [&'static str; 2],
-}
-
 impl Kind {
+    /// Returns its value in `fuzz.kinds`, and what one node does, and what several do.
     #[rustfmt::skip]
-    fn row(self) -> Row {
-        use FaultKind::*;
-        let (fault, name, predicates) = match self {
-            Kind::Crash => (Crash, "crash", ["crashes", "crash"]),
-            Kind::Shutdown => (Shutdown, "shutdown", ["shuts down", "shut down"]),
-            Kind::Pause => (Pause, "pause", ["pauses", "pause"]),
-            Kind::PowerLoss => (PowerLoss, "power-loss", ["loses power", "lose power"]),
-            Kind::DiskLoss => (DiskLoss, "disk-loss", ["loses its disk", "lose their disks"]),
-            Kind::SlowDisk => (SlowDisk, "slow-disk", ["has a slow disk", "have slow disks"]),
-            Kind::Isolation => (Partition, "isolation", ["is isolated", "are isolated"]),
-            Kind::CutFromBrokers => (Partition, "cut-from-brokers",
+    fn row(self) -> (SearchKind, [&'static str; 2]) {
+        use {FaultKind::*, SearchKind::Fault};
+        match self {
+            Kind::Crash => (Fault(Crash), ["crashes", "crash"]),
+            Kind::Shutdown => (Fault(Shutdown), ["shuts down", "shut down"]),
+            Kind::Pause => (Fault(Pause), ["pauses", "pause"]),
+            Kind::PowerLoss => (Fault(PowerLoss), ["loses power", "lose power"]),
+            Kind::DiskLoss => (Fault(DiskLoss), ["loses its disk", "lose their disks"]),
+            Kind::SlowDisk => (Fault(SlowDisk), ["has a slow disk", "have slow disks"]),
+            Kind::Isolation => (SearchKind::Cut(Cut::All), ["is isolated", "are isolated"]),
+            Kind::CutFromBrokers => (SearchKind::Cut(Cut::Brokers),
                 ["is cut off from the other brokers", "are cut off from the other brokers"]),
-            Kind::CutFromController => (Partition, "cut-from-controller",
+            Kind::CutFromController => (SearchKind::Cut(Cut::Controller),
                 ["is cut off from the controller", "are cut off from the controller"]),
-            Kind::CutFromClients => (Partition, "cut-from-clients",
+            Kind::CutFromClients => (SearchKind::Cut(Cut::Clients),
                 ["is cut off from the clients", "are cut off from the clients"]),
-            Kind::RollingRestart => (RollingRestart, "rolling-restart", ["restarts", "restart in turn"]),
-        };
-        Row { fault, name, predicates }
+            Kind::RollingRestart => (Fault(RollingRestart), ["restarts", "restart in turn"]),
+        }
     }
 
     /// Returns the kinds that are one fault each.
@@ -71,19 +63,24 @@ impl Kind {
         all.filter(|kind| *kind != Kind::RollingRestart)
     }
 
-    /// Returns the `kind` of its `[[fault]]` table, by which `fuzz.kinds` selects it.
+    /// Returns the `kind` of its `[[fault]]` table.
     pub fn fault_kind(self) -> FaultKind {
-        self.row().fault
+        self.row().0.fault_kind()
     }
 
-    /// Returns its part of a fault's name, such as `cut-from-brokers`.
-    pub fn name(self) -> &'static str {
-        self.row().name
+    /// Whether this value of `fuzz.kinds` selects it.
+    pub(super) fn is_selected_by(self, kind: SearchKind) -> bool {
+        kind == self.row().0 || kind == SearchKind::Fault(self.fault_kind())
+    }
+
+    /// Returns its name in `fuzz.kinds` and in the name of a fault, such as `cut-from-brokers`.
+    pub fn name(self) -> String {
+        self.row().0.name()
     }
 
     /// Says what the nodes of `role` do, such as `is isolated`.
-    pub(super) fn predicate(self, role: Role) -> &'static str {
-        let [of_one, of_several] = self.row().predicates;
+    pub fn predicate(self, role: Role) -> &'static str {
+        let (_, [of_one, of_several]) = self.row();
         if role.is_plural() { of_several } else { of_one }
     }
 }
@@ -93,9 +90,16 @@ pub(crate) fn stops_uncleanly(kind: FaultKind) -> bool {
     kind.kills_brokers() || kind.loses_data()
 }
 
-/// The nodes that a fault hits, by their roles in one partition at the start of the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The nodes that a fault hits. A single fault has one of the first three. The others are roles in one partition at the
+/// start of the run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
+    /// Any one broker.
+    Broker,
+    /// The brokers, voters and clients in one rack.
+    Rack,
+    /// The active controller, and the broker whose process it shares.
+    Controller,
     /// The first replica.
     Leader,
     /// The last replica, unless that is the leader.
@@ -108,21 +112,21 @@ pub enum Role {
     OtherReplicas,
     /// All replicas.
     Replicas,
-    /// The brokers, voters and clients in one rack.
-    Rack,
-    /// The active controller, and the broker whose process it shares.
-    Controller,
+    /// A rack besides the one that an earlier fault hit.
+    OtherRack,
 }
 
 impl Role {
     /// Returns its part of a fault's name, and the subject of a sentence.
     fn wordings(self) -> (&'static str, &'static str) {
         match self {
+            Role::Broker => ("broker", "a broker"),
+            Role::OtherRack => ("other-rack", "another rack"),
             Role::Leader => ("leader", "a leader"),
             Role::Follower => ("follower", "a follower"),
             Role::NextLeader => ("next-leader", "the next leader"),
             Role::Followers => ("followers", "all followers"),
-            Role::OtherReplicas => ("other-replicas", "the other replicas"),
+            Role::OtherReplicas => ("other-replicas", "all replicas but one follower"),
             Role::Replicas => ("replicas", "all replicas"),
             Role::Rack => ("rack", "a rack"),
             Role::Controller => ("controller", "the active controller"),
@@ -134,7 +138,8 @@ impl Role {
         self.wordings().0
     }
 
-    pub(super) fn subject(self) -> &'static str {
+    /// Returns the subject of a sentence, such as `a rack`.
+    pub fn subject(self) -> &'static str {
         self.wordings().1
     }
 
@@ -142,7 +147,25 @@ impl Role {
         matches!(self, Role::Followers | Role::OtherReplicas | Role::Replicas)
     }
 
-    /// Returns those of a partition's `replicas` that have the role; none for a rack or the controller.
+    /// Returns the value of `fuzz.targets` that selects it.
+    pub(crate) fn target(self) -> SearchTarget {
+        match self {
+            Role::Rack | Role::OtherRack => SearchTarget::Rack,
+            Role::Controller => SearchTarget::Controller,
+            _ => SearchTarget::Broker,
+        }
+    }
+
+    /// Returns the role under which one half of a pair is tried alone.
+    pub(super) fn alone(self) -> Role {
+        match self {
+            Role::Leader | Role::Follower | Role::NextLeader => Role::Broker,
+            Role::OtherRack => Role::Rack,
+            other => other,
+        }
+    }
+
+    /// Returns those of a partition's `replicas` that have the role; none if it is no role in a partition.
     pub(crate) fn among(self, replicas: &[i32]) -> &[i32] {
         let last = replicas.len() - 1;
         match self {
@@ -152,7 +175,7 @@ impl Role {
             Role::Followers => &replicas[1..],
             Role::OtherReplicas => &replicas[..last],
             Role::Replicas => replicas,
-            Role::Rack | Role::Controller => &[],
+            Role::Broker | Role::Rack | Role::OtherRack | Role::Controller => &[],
         }
     }
 }

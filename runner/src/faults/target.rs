@@ -15,7 +15,7 @@ pub(crate) const WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 pub(crate) const MARGIN: SimDuration = SimDuration::from_secs(1);
 
 /// The nodes that a fault hits.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Target {
     /// The brokers with these ids; at least one.
     Brokers(Vec<i32>),

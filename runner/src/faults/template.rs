@@ -98,20 +98,23 @@ pub(crate) fn duration(
 
 /// Whether each producer keeps one mean rate for the whole run. Otherwise a calm period says nothing about later ones.
 pub(crate) fn has_steady_load(spec: &ClusterSpec) -> bool {
-    // A producer whose first record is due within one interval counts as running from the start.
-    spec.application_producers()
-        .iter()
-        .all(|producer| match producer.arrivals {
-            Arrivals::Constant {
-                first: start,
-                interval: gap,
-                until: None,
-            }
-            | Arrivals::Poisson {
-                start,
-                mean: gap,
-                until: None,
-            } => start <= SimTime::ZERO + gap,
-            _ => false,
-        })
+    let mut producers = spec.application_producers().iter();
+    producers.all(|producer| is_steady(&producer.arrivals))
+}
+
+/// Whether arrivals keep one mean rate for the whole run. The first must be due within one interval.
+pub(super) fn is_steady(arrivals: &Arrivals) -> bool {
+    match *arrivals {
+        Arrivals::Constant {
+            first: start,
+            interval: gap,
+            until: None,
+        }
+        | Arrivals::Poisson {
+            start,
+            mean: gap,
+            until: None,
+        } => start <= SimTime::ZERO + gap,
+        _ => false,
+    }
 }

@@ -120,7 +120,8 @@ pub(crate) fn cases(
 ) -> impl Strategy<Value = Case> {
     let without_share_faults = Case(base.clone()).edit(|file| {
         if let Some(fuzz) = &mut file.fuzz {
-            fuzz.kinds.retain(|kind| !kind.needs_share_group());
+            fuzz.kinds
+                .retain(|kind| !kind.fault_kind().needs_share_group());
         }
     });
     (profiles, any::<u64>()).prop_map(move |(profile, seed)| match profile.share {

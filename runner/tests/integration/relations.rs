@@ -296,7 +296,7 @@ fn one_sentence_for_all_expectations_changes_no_verdict() {
         expect(file, "records_lost == 0");
         expect(file, "unavailable_ms_max <= 2s");
         file.fuzz = Some(Fuzz {
-            kinds: vec![FaultKind::Pause],
+            kinds: vec![isrlab_scenarios::file::SearchKind::Fault(FaultKind::Pause)],
             ..Fuzz::default()
         });
     });

@@ -23,6 +23,8 @@ pub enum CheckKind {
     Expectation,
     /// A violated property that Kafka does not promise with these settings.
     AllowedLoss,
+    /// A change does no more harm than its baseline.
+    Baseline,
     /// Anything ran at all.
     Start,
     /// All runs or searches reached their end, and could have failed.
@@ -204,6 +206,9 @@ facts! {
     RepeatsCounterexample, Premise, "the run repeats a model's counterexample";
     // `isrlab replay FOLDER`.
     TablesIdentical, Expectation, "the tables are identical to the original ones";
+    // `isrlab worst --baseline`.
+    NoMoreHarm, Baseline, "no fault does more harm than in the baseline";
+    KeepsDurability, Baseline, "no setting protects records less than in the baseline";
     // `isrlab fuzz`.
     RunsCutShort, Premise, "runs that were cut short";
     ScenarioRefused, Premise, "a scenario could not be simulated";

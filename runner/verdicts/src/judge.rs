@@ -59,7 +59,7 @@ pub enum Source {
     },
     /// A simulation with random faults. Known bugs are findings there.
     Fuzzer,
-    /// A simulation with faults of `isrlab worst`. Its table marks a run that depends on something not simulated.
+    /// A simulation with faults of `isrlab worst`.
     FaultTable(Severity),
     /// A run on real brokers. It asks whether that build has a bug, so nothing excuses a violated guarantee.
     RealBrokers,
@@ -106,6 +106,8 @@ pub enum Excuse {
     Unavoidable,
     /// The run would fail, but it belongs to a search for a threshold.
     Sought,
+    /// See [`Void::AsInBaseline`].
+    AsInBaseline,
     /// A fact about the run [voids](Observation::voided_by) the result, so the run has not tested the check.
     Voided,
 }
@@ -143,13 +145,14 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         && !is_required
         && observation.kind != SelfCheck
     {
-        let outcome = match void {
-            Void::SearchedFaults => NotApplicable,
-            _ if observation.kind == Guarantee => NotApplicable,
-            _ if is_test => Incomplete,
-            _ => Skipped,
+        let (outcome, excuse) = match void {
+            Void::AsInBaseline => (Tolerated, Excuse::AsInBaseline),
+            Void::SearchedFaults => (NotApplicable, Excuse::Voided),
+            _ if observation.kind == Guarantee => (NotApplicable, Excuse::Voided),
+            _ if is_test => (Incomplete, Excuse::Voided),
+            _ => (Skipped, Excuse::Voided),
         };
-        let excuse = Some(Excuse::Voided);
+        let excuse = Some(excuse);
         return Judgement { outcome, excuse };
     }
 
@@ -183,7 +186,6 @@ pub fn judge(observation: &Observation, policy: &Policy) -> Judgement {
         (NotTested(Gap::ScenarioChanged), _) if policy.strictness != Strictness::Strict => {
             (NotApplicable, None)
         }
-        (NotTested(_), NotSimulated) if severity.is_some() => (NotApplicable, None),
         (NotTested(_), Part | NotSimulated) if is_allowed() => {
             (Passed, Some(Excuse::AllowedByName))
         }

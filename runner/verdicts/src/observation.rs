@@ -64,6 +64,8 @@ pub enum Void {
     DemandsHarm,
     /// A search has chosen the faults. It expects them to do harm, to miss their target, or to cut the run short.
     SearchedFaults,
+    /// With `isrlab worst --baseline`, the baseline fails the same check. So the violation says nothing about the change.
+    AsInBaseline,
 }
 
 impl Void {
@@ -76,6 +78,7 @@ impl Void {
             Void::DemandsHarm => {
                 "it requires a problem or an exact count, which no build has to show"
             }
+            Void::AsInBaseline => "the baseline fails it too",
             Void::SearchedFaults => "the search has chosen the faults",
         }
     }

@@ -36,7 +36,8 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     // A test loses one disk of the user's own cluster, whatever its settings are.
     let commits_with_one_copy = is_random_cluster && file.setting("min.insync.replicas") == Some(1);
 
-    for (index, &kind) in table.kinds.iter().enumerate() {
+    for (index, kind) in table.kinds.iter().enumerate() {
+        let kind = kind.fault_kind();
         let needed = if kind.needs_mirror() && !is_random_cluster && file.mirrors.is_empty() {
             "a [[mirror]]"
         } else if kind.needs_share_group() && !is_random_cluster && file.share_groups.is_empty() {

@@ -275,6 +275,15 @@ impl Expectation {
         (low.is_finite() || high.is_finite()).then_some((low, high))
     }
 
+    /// Whether it demands at least some value of a metric, and allows any higher one.
+    pub fn has_only_lower_limit(&self, metric: MetricId) -> bool {
+        let ExpectationTest::Metrics { condition, .. } = &self.check else {
+            return false;
+        };
+        let (low, high) = metrics::limits(&condition.expression, metric);
+        low.is_finite() && high.is_infinite()
+    }
+
     /// Whether the expectation needs the scenario's own faults: it names one, or describes the course of the run.
     pub fn needs_own_faults(&self) -> bool {
         let describes_course = match &self.check {

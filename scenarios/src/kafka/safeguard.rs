@@ -2,6 +2,7 @@
 //!
 //! A reader takes the result of an experiment as advice. So no experiment weakens one of these *safeguards*.
 
+use std::collections::BTreeMap;
 use std::iter::zip;
 
 use isrlab_protocol::client::OffsetReset;
@@ -81,6 +82,55 @@ impl Safeguard {
     pub fn all_kept(own: &ClusterSpec, changed: &ClusterSpec) -> bool {
         let is_kept = |safeguard: Self| safeguard.is_kept(own, changed);
         Self::ALL.into_iter().all(is_kept)
+    }
+
+    /// Returns each setting that protects records less in the `new` cluster than in the `old` one, with the topic or
+    /// client that has it. Their order and their number may differ.
+    pub fn given_up(old: &ClusterSpec, new: &ClusterSpec) -> Vec<(Self, String)> {
+        let (mut old_parts, new_parts) = (parts(old), parts(new));
+        let (kept, added): (Vec<_>, Vec<_>) = new_parts
+            .into_iter()
+            .map(|(name, part)| (old_parts.remove(&name), name, part))
+            .partition(|(old_part, ..)| old_part.is_some());
+
+        let mut weaker = Vec::new();
+        for safeguard in Self::ALL {
+            // Each part has the brokers' values too. It is not to blame for those.
+            if !safeguard.is_kept(&without_parts(old), &without_parts(new)) {
+                weaker.push((safeguard, "the brokers".to_owned()));
+                continue;
+            }
+            for (old_part, name, part) in kept.iter().chain(&added) {
+                // A new name can be that of any part of its kind that has gone.
+                let kind = name.split(' ').next().unwrap_or_default();
+                let renamed = old_parts.iter().filter(|(name, _)| name.starts_with(kind));
+                let earlier: Vec<_> = match old_part {
+                    Some(same) => vec![same],
+                    None => renamed.map(|(_, part)| part).collect(),
+                };
+                if !earlier.is_empty() && !earlier.iter().any(|old| safeguard.is_kept(old, part)) {
+                    weaker.push((safeguard, name.clone()));
+                }
+            }
+        }
+        weaker
+    }
+
+    /// Returns the names of its keys.
+    pub fn keys(self) -> &'static str {
+        match self {
+            Self::Acks => "acks",
+            Self::MinIsr => "min.insync.replicas",
+            Self::CleanElections => "unclean.leader.election.enable",
+            Self::Replicas => "replication.factor",
+            Self::EligibleLeaders => "eligible.leader.replicas.version",
+            Self::Idempotence => "enable.idempotence",
+            Self::Order => "max.in.flight.requests.per.connection",
+            Self::RecordSize => "max.message.bytes or max.request.size",
+            Self::Retention => "retention",
+            Self::OffsetReset => "auto.offset.reset",
+            Self::Deliveries => "group.share.delivery.count.limit",
+        }
     }
 
     /// Whether this setting protects records in the `changed` cluster as well as in the user's `own`.
@@ -172,6 +222,46 @@ impl Safeguard {
                 .collect(),
         }
     }
+}
+
+/// Returns a cluster without its topics and clients. It serves only to read levels.
+fn without_parts(cluster: &ClusterSpec) -> ClusterSpec {
+    let mut bare = cluster.clone();
+    bare.topics.clear();
+    bare.producers.clear();
+    bare.consumers.clear();
+    bare.lag.share_groups.clear();
+    bare
+}
+
+/// Returns a cluster for each topic and client that has only that part, by a name such as `topic orders`.
+fn parts(cluster: &ClusterSpec) -> BTreeMap<String, ClusterSpec> {
+    let bare = without_parts(cluster);
+    let mut parts = BTreeMap::new();
+    let mut add = |name: String, fill: &dyn Fn(&mut ClusterSpec)| {
+        fill(parts.entry(name).or_insert_with(|| bare.clone()));
+    };
+    for topic in &cluster.topics {
+        add(format!("topic {}", topic.name), &|part| {
+            part.topics.push(topic.clone())
+        });
+    }
+    for producer in &cluster.producers {
+        add(format!("producer {}", producer.name), &|part| {
+            part.producers.push(producer.clone())
+        });
+    }
+    for consumer in &cluster.consumers {
+        add(format!("consumer {}", consumer.name), &|part| {
+            part.consumers.push(consumer.clone())
+        });
+    }
+    for group in &cluster.lag.share_groups {
+        add(format!("share-group {}", group.name), &|part| {
+            part.lag.share_groups.push(group.clone())
+        });
+    }
+    parts
 }
 
 /// Returns the levels of [`Safeguard::Retention`] for one topic of a cluster.

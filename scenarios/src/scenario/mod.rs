@@ -5,6 +5,7 @@
 
 mod cells;
 pub(crate) mod changes;
+pub(crate) mod differences;
 mod expected;
 mod export;
 pub(crate) mod imported;

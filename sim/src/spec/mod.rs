@@ -860,8 +860,15 @@ impl Arrivals {
                 interval,
                 until,
             } => {
-                let per_burst = (on - first).as_nanos().div_ceil(interval.as_nanos());
-                1e9 * per_burst as f64 / (on + off).as_nanos() as f64 * seconds_until(until)
+                let end_ns = until.map_or(end, |until| until.min(end)).as_nanos();
+                let cycle_ns = (on + off).as_nanos();
+                let in_burst = |length_ns: u64| {
+                    let sending_ns = length_ns
+                        .min(on.as_nanos())
+                        .saturating_sub(first.as_nanos());
+                    sending_ns.div_ceil(interval.as_nanos()) as f64
+                };
+                (end_ns / cycle_ns) as f64 * in_burst(cycle_ns) + in_burst(end_ns % cycle_ns)
             }
             Arrivals::Ramp {
                 over,

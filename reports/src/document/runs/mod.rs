@@ -7,6 +7,7 @@
 //! Only a replay also has [`Details`], which hold one whole run of each profile. A *clause* is a sentence without its
 //! capital letter and full stop. Start reading at [`simulated`], which puts the sections together.
 
+mod baseline;
 mod capacity;
 mod cells;
 mod checks;

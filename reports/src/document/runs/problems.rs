@@ -91,10 +91,18 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
     }
 
     for other in &problem.others {
-        let since = other.check().violation.as_ref().map(|violation| {
-            let at = human::moment(human::ms(violation.at_ns));
-            format!(", {} {at}", wording::time_label(other.check()))
-        });
+        // The time must be in the run that the entry quotes and repeats.
+        let run = |total: &CheckTotal| (total.cell, total.seed);
+        let same_run = other
+            .totals
+            .iter()
+            .find(|total| run(total) == run(group.quoted()));
+        let since = same_run
+            .and_then(|total| total.check.violation.as_ref())
+            .map(|violation| {
+                let at = human::moment(human::ms(violation.at_ns));
+                format!(", {} {at}", wording::time_label(other.check()))
+            });
         let text = also(results, problem, other) + &since.unwrap_or_default();
         entry.add(Label::Also, text);
     }
@@ -219,6 +227,7 @@ fn excuse(results: &PlanResults, total: &CheckTotal) -> &'static str {
             ", which is allowed by --allow"
         }
         Some(Excuse::AllowedByName) => ", which is allowed by the scenario's key allow",
+        Some(Excuse::AsInBaseline) => ", as in the baseline",
         Some(Excuse::KnownRisk) => ", which is a known risk of that version",
         Some(Excuse::AllowedBySettings) if check.lost_every_copy() => {
             ", which replication cannot prevent"

@@ -479,6 +479,11 @@ fn caveats(results: &PlanResults, search: &FuzzFindings, findings: &[Problem<'_>
     }
 
     sentences.extend(super::replaced_faults(results));
+    let limits = results.plan.scenario.file().fuzz.as_ref();
+    if limits.is_some_and(|limits| !limits.targets.is_empty()) {
+        sentences
+            .push("Random faults hit any target. Only isrlab worst reads fuzz.targets.".to_owned());
+    }
 
     let unused = unused_allowances(results, findings);
     if !unused.is_empty() {

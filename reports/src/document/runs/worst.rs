@@ -4,25 +4,24 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use isrlab_runner::folder::Folder;
-use isrlab_runner::worst::{Cases, Kind, SLOW_DISK_EXTRA};
+use isrlab_runner::worst::{Cases, FaultId, Kind, SLOW_DISK_EXTRA};
 use isrlab_runner::{
-    CheckId, CheckKind, CheckTotal, Excuse, Plan, PlanResults, RankedRun, Ranking, RankingRow,
+    CheckId, CheckKind, CheckTotal, Excuse, Fact, Outcome, Plan, PlanResults, Ranking, Tally,
 };
 use isrlab_sim::summary::MetricId;
-use isrlab_sim::summary::metric::Component;
 use itertools::{Itertools, chain};
 use maud::html;
 use serde_json::{Value, json};
 
 use super::checks::{self, Problem};
-use super::problems;
+use super::{baseline, problems};
 use crate::document::{
     Block, Document, Entry, Mark, Section, TableBuilder, TableCell, play_command,
 };
 use crate::explanation::Label;
 use crate::figure::Figure;
 use crate::group::grouped;
-use crate::human::{self, count, counted, listed};
+use crate::human::{self, count, counted, joined, listed, plural};
 use crate::ranking;
 
 /// A load is thin if a leader waits for more than the length of a fault, divided by this, for its next record.
@@ -39,29 +38,21 @@ pub fn worst(
     let cases = plan.cases(0).expect("the plan was checked");
     let problems = checks::problems(results);
 
-    let (unpromised, promised): (Vec<_>, Vec<_>) = ranking
-        .rows
-        .iter()
-        .partition(|row| plan.axes.is_empty() && row.worst.run.is_unpromised());
-    let lines = |rows: &[&'_ RankingRow], is_unpromised| {
-        let shown = rows.iter().map(|row| Line::of(plan, ranking, row));
-        chain!(shown, harmless_pairs(plan, ranking, is_unpromised)).collect_vec()
-    };
-    let main = table(results, &cases, lines(&promised, false));
-    let sections = vec![
-        Section::new("ranking", "The worst faults", [main]).without_title_in_text(),
-        Section::new(
-            "unpromised",
-            "Losses that Kafka does not promise to prevent",
-            [table(results, &cases, lines(&unpromised, true))],
-        )
-        .with_title_in_text(),
+    let blocks = chain!([table(results, ranking)], legend(ranking).map(Block::note));
+    let mut sections = vec![
+        Section::new("ranking", "The worst faults", blocks).without_title_in_text(),
         Section::new("watch", "Watch a fault", saved_files(plan, ranking, folder))
             .without_title_in_text(),
+    ];
+    if plan.baseline().is_some() {
+        let details = sections.into_iter().map(Section::verbose);
+        sections = chain!([baseline::section(plan, ranking)], details).collect();
+    }
+    sections.extend([
         super::further_figures(figures),
         checks::section(results, &problems),
         super::reproduce(results, &super::same_bytes()),
-    ];
+    ]);
 
     let scope = scope(plan, ranking, &cases);
     let mut document = super::document(results, &problems, scope, sections, folder);
@@ -69,169 +60,202 @@ pub fn worst(
     document
         .caveats
         .splice(..0, caveats(results, ranking, &cases));
-    document.data["ranking"] = ranking
-        .rows
-        .iter()
-        .map(|row| row_json(plan, ranking, row))
-        .collect();
+    let rows = ranking.rows.iter().flatten();
+    document.data["ranking"] = rows.map(|tally| tally_json(plan, ranking, tally)).collect();
+    document.data["harmless"] = ranking.harmless.iter().map(|fault| fault.name()).collect();
 
     let mut entries = problems
         .iter()
         .map(|problem| entry(results, ranking, problem, folder))
         .collect_vec();
     entries.sort_by_key(|entry| entry.mark != Mark::Warning);
+    if let Some(old) = plan.baseline() {
+        document.summary = baseline::changed(plan, old);
+        document.data["baseline"] = baseline::json(plan, old, ranking);
+        let held = results
+            .of_kind(CheckKind::Baseline)
+            .filter(|total| total.outcome == Outcome::Passed);
+        document
+            .checks
+            .extend(held.map(|total| Entry::new(Mark::Ok, &total.check.name)));
+
+        let failed = results
+            .of_kind(CheckKind::Baseline)
+            .filter(|total| total.outcome.is_failure());
+        if let Some(verdict) = &mut document.verdict {
+            let clauses = failed.map(|total| against_baseline(ranking, total));
+            verdict.reason = listed(
+                clauses
+                    .chain([verdict.reason.clone()])
+                    .filter(|clause| !clause.is_empty()),
+            );
+        }
+    }
     document.checks.extend(entries);
     document
 }
 
-/// Says what ran, such as `kafka-4.4, 31 faults of 60 s, 3 seeds each`.
-fn scope(plan: &Plan, ranking: &Ranking, cases: &Cases) -> String {
-    let most = |is_pair: bool| {
-        let runs = ranking.runs.values().flatten();
-        most_cases(
-            plan,
-            runs.filter(|run| plan.case(run.cell).pair.is_some() == is_pair),
-        )
-    };
+/// States a failed comparison with the baseline as a clause.
+fn against_baseline(ranking: &Ranking, total: &CheckTotal) -> String {
+    if total.check.is(Fact::KeepsDurability) {
+        return "the change gives up durability".to_owned();
+    }
+    let faults = plural(baseline::worse_faults(ranking), "fault does", "faults do");
+    format!("{faults} more harm than in the baseline")
+}
 
+/// Counts the single faults and the pairs among `faults`, as in `22 faults and 9 pairs`. `length` follows the first.
+fn counted_faults(faults: impl Iterator<Item = FaultId>, length: &str) -> String {
+    let (pairs, singles): (Vec<_>, Vec<_>) =
+        faults.unique().partition(|fault| fault.second.is_some());
+    let singles =
+        (!singles.is_empty() || pairs.is_empty()).then(|| counted(singles.len(), "fault") + length);
+    listed(chain!(
+        singles,
+        (!pairs.is_empty()).then(|| counted(pairs.len(), "pair"))
+    ))
+}
+
+/// Says what ran, such as `kafka-4.4, 9 faults of 60 s, 180 runs`.
+fn scope(plan: &Plan, ranking: &Ranking, cases: &Cases) -> String {
     let mut text = super::profiles(plan) + &super::changed_bugs(plan);
     if !plan.axes.is_empty() {
-        text += &format!(", {}", counted(ranking.runs.len(), "combination"));
+        text += &format!(", {}", counted(ranking.rows.len(), "combination"));
     }
-    text += &format!(
-        ", {} of {}",
-        counted(most(false), "fault"),
-        human::length(cases.length)
-    );
-    if most(true) > 0 {
-        text += &format!(" and {}", counted(most(true), "pair"));
+    let length = format!(" of {}", human::length(cases.length));
+    let faults = counted_faults(ranking.tallies.keys().map(|&(fault, _)| fault), &length);
+    let runs: u64 = ranking.tallies.values().map(|tally| tally.runs).sum();
+    text += &format!(", {faults}, {}", counted(runs, "run"));
+    if plan.baseline().is_some() {
+        text += &format!(
+            " and {} in the baseline",
+            count(ranking.runs.len() as u64 - runs)
+        );
     }
-    format!("{text}, {}", ranking::seeds(plan))
+    text
 }
 
-/// One line of a table.
-#[derive(Default)]
-struct Line {
-    label: TableCell,
-    /// The highest values under each profile that has its faults.
-    runs: Vec<RankedRun>,
-    why: String,
-}
-
-impl Line {
-    fn of(plan: &Plan, ranking: &Ranking, row: &RankingRow) -> Self {
-        let runs = row
-            .runs()
-            .iter()
-            .map(|shown| shown.highest.clone())
-            .collect_vec();
-        let reasons = row.runs().iter().map(|shown| {
-            (
-                ranking::why_in_row(plan, ranking, row, shown),
-                plan.profile(shown.run.cell).name(),
-            )
-        });
-        let reasons = grouped(reasons.filter(|(why, _)| !why.is_empty()));
-        let mut reasons = reasons.iter().map(|(why, profiles)| {
-            if profiles.len() == runs.len() {
-                why.clone()
-            } else {
-                format!("{}: {why}", listed(profiles))
-            }
-        });
-
-        Line {
-            label: marked(ranking::label(plan, row), runs.iter()),
-            why: reasons.join("; "),
-            runs,
-        }
+/// Gives a text `✗` if a run of the `tallies` failed a check, and `*` if one depends on something that is not simulated.
+fn marked(mut text: String, tallies: &[Tally]) -> TableCell {
+    if tallies.iter().any(|tally| tally.lacks_simulation) {
+        text += " *";
     }
-}
-
-/// Gives a label `✗` if one of its `runs` failed a check, and `*` if one depends on something that is not simulated.
-fn marked<'a>(
-    mut label: String,
-    mut runs: impl Iterator<Item = &'a RankedRun> + Clone,
-) -> TableCell {
-    if runs.clone().any(|run| !run.not_simulated.is_empty()) {
-        label += " *";
-    }
+    let has_failed = tallies.iter().any(Tally::has_failed);
     TableCell {
-        mark: runs
-            .any(|run| !run.failed.is_empty())
-            .then_some(Mark::Failed),
-        ..label.into()
+        mark: Some(if has_failed {
+            Mark::Failed
+        } else {
+            Mark::Unmarked
+        }),
+        ..text.into()
     }
 }
 
-/// Counts the pairs that no row has, because they add no harm: those with an unpromised loss, or else all the others.
-fn harmless_pairs(plan: &Plan, ranking: &Ranking, is_unpromised: bool) -> Option<Line> {
-    let runs = ranking.runs.values().flatten();
-    let harmful = runs.clone().filter(|run| run.adds_harm);
-    let harmful: BTreeSet<_> = harmful.map(|run| run.cell).collect();
-    let own = runs.filter(|run| run.is_unpromised() == is_unpromised);
-    let pairs = most_cases(plan, own.filter(|run| !harmful.contains(&run.cell)));
-    (plan.axes.is_empty() && pairs > 0).then(|| Line {
-        label: counted(pairs, "pair").into(),
-        why: "no worse than one fault".to_owned(),
-        ..Line::default()
-    })
-}
-
-/// Counts the cases of some runs. The combinations can have different clusters, so this gives the most of any.
-fn most_cases<'a>(plan: &Plan, runs: impl Iterator<Item = &'a RankedRun>) -> usize {
-    let cells = runs.map(|run| run.cell).unique();
-    let counts = cells.counts_by(|cell| plan.combination_of(cell));
-    counts.into_values().max().unwrap_or(0)
-}
-
-/// Lays out `lines`. Profiles stand side by side, unless each line is a combination.
-fn table(results: &PlanResults, cases: &Cases, lines: Vec<Line>) -> Block {
+/// Lays out the rows. Profiles stand side by side, unless each row is a combination.
+fn table(results: &PlanResults, ranking: &Ranking) -> Block {
     let plan = &results.plan;
-    let mut table = TableBuilder::new("The worst faults", lines);
+    let mut table = TableBuilder::new("The worst faults", &ranking.rows);
+    let fault = |row: &[Tally]| marked(row[0].worst.fault.clause(), row);
     if plan.axes.is_empty() {
-        table.text("fault", |line| line.label.clone());
+        table.text("fault", |row| fault(row));
     } else {
         let keys = plan.axes.iter().map(|axis| axis.key());
         let profile = (plan.profiles.len() > 1).then_some("profile");
-        table.text(&chain!(profile, keys).join(", "), |line| {
-            values(results, line.runs[0].cell)
+        table.text(&chain!(profile, keys).join(", "), |row| {
+            values(results, row[0].worst.cell)
         });
-        table.text("worst fault", |line| line.label.text.clone());
     }
 
     if plan.axes.is_empty() && plan.profiles.len() > 1 {
-        for profile in &plan.profiles {
-            table.number(profile.name(), |line| {
-                let own = line
-                    .runs
+        for (combination, profile) in plan.profiles.iter().enumerate() {
+            table.text(profile.name(), |row| {
+                let own = row
                     .iter()
-                    .find(|run| plan.profile(run.cell).name() == profile.name());
-                own.map_or(TableCell::default(), |run| TableCell {
-                    value: Some(run.damage.outage_ms),
-                    ..ranking::harm(run).into()
+                    .find(|tally| plan.combination_of(tally.worst.cell) == combination);
+                own.map_or("not tried".into(), |tally| TableCell {
+                    mark: tally.has_failed().then_some(Mark::Failed),
+                    ..ranking::harm(ranking, tally).into()
                 })
             });
         }
-        table.table.numbers_heading = "longest outage, and records".to_owned();
     } else {
-        let mut column = |title, cell: fn(&RankedRun) -> TableCell| {
-            table.number(title, |line| {
-                line.runs.first().map(cell).unwrap_or_default()
+        for (index, column) in ranking.columns.iter().enumerate() {
+            table.number(&ranking::title(column), |row| {
+                let reading = row[0].values[index];
+                let text =
+                    reading.map_or("–".to_owned(), |reading| ranking::value(column, reading));
+                TableCell {
+                    value: reading.map(|reading| reading.value),
+                    ..text.into()
+                }
             });
-        };
-        column("longest outage", |run| time(run.damage.outage_ms, run));
-        if Component::Consumers.is_in(&cases.spec) {
-            column("reader's stall", |run| time(run.damage.stall_ms, run));
         }
-        column("records failed", |run| TableCell::count(run.damage.failed));
-        column("records lost", |run| TableCell::count(run.damage.lost));
     }
-    table.text("why", |line| line.why.clone()).build()
+
+    if !plan.axes.is_empty() {
+        table.text("worst fault", |row| fault(row).text);
+    }
+    table.text("worst target", |row| {
+        per_profile(plan, row, |tally| ranking::targets(plan, tally.worst.cell))
+    });
+    table.text("why", |row| {
+        per_profile(plan, row, |tally| ranking::why(plan, ranking, &tally.worst))
+    });
+    table.build()
 }
 
-fn time(ms: f64, run: &RankedRun) -> TableCell {
-    TableCell::number(Some(ms), |ms| ranking::time(ms, run.is_open))
+/// Returns a text of each tally of a row. It names the profiles unless all have the same.
+fn per_profile(plan: &Plan, row: &[Tally], text_of: impl Fn(&Tally) -> String) -> String {
+    let texts = row
+        .iter()
+        .map(|tally| (text_of(tally), plan.profile(tally.worst.cell).name()));
+    let texts = grouped(texts.filter(|(text, _)| !text.is_empty()));
+    let mut texts = texts
+        .iter()
+        .map(|(text, profiles)| match profiles.len() == row.len() {
+            true => text.clone(),
+            false => format!("{}: {text}", listed(profiles)),
+        });
+    texts.join(". ")
+}
+
+/// Returns the sentences below the table: the faults without a row, and the meaning of its marks.
+fn legend(ranking: &Ranking) -> impl Iterator<Item = String> {
+    let by_role = grouped(ranking.harmless.iter().map(|fault| fault.first));
+    let mut harmless = by_role.iter().map(|(role, kinds)| {
+        let predicates = kinds.iter().map(|kind| kind.predicate(*role)).collect_vec();
+        let (last, rest) = predicates.split_last().expect("a group has an item");
+        format!(
+            "{} {}",
+            role.subject(),
+            joined(&rest.join(", "), " or ", last)
+        )
+    });
+    let harmless = (!by_role.is_empty()).then(|| format!("No harm: {}.", harmless.join("; ")));
+
+    let tallies = || ranking.rows.iter().flatten();
+    let pair_rows = ranking
+        .rows
+        .iter()
+        .filter(|row| row[0].worst.fault.second.is_some())
+        .count();
+    let pairs = (ranking.harmful_pairs > pair_rows).then(|| {
+        let more = plural(
+            ranking.harmful_pairs - pair_rows,
+            "more pair does",
+            "more pairs do",
+        );
+        format!("{more} more harm than either fault alone; worst.csv has all runs.")
+    });
+    let mut readings = tallies().flat_map(|tally| tally.values.iter().flatten());
+    let unpromised = readings.any(|reading| reading.is_unpromised);
+    let unpromised =
+        unpromised.then(|| "! marks a loss that Kafka does not promise to prevent.".to_owned());
+    let missing = tallies().any(|tally| tally.lacks_simulation);
+    let missing = missing.then(|| {
+        "* depends on something that is not simulated, so real Kafka could do worse.".to_owned()
+    });
+    chain!(harmless, pairs, unpromised, missing)
 }
 
 /// Lists the profile and the values of a cell's combination, with the mark of its checks.
@@ -257,26 +281,23 @@ fn values(results: &PlanResults, cell: usize) -> TableCell {
 
 /// Names the scenario of the worst run in the terminal, and lists all saved ones on the page.
 fn saved_files(plan: &Plan, ranking: &Ranking, folder: Option<&Folder>) -> Vec<Block> {
-    let shown = ranking.rows.iter().map(|row| &row.worst.run);
-    // That is the top row. With varied keys, it is the last one.
-    let worst = shown.min_by(|one, other| {
-        let is_apart = |run: &RankedRun| plan.axes.is_empty() && run.is_unpromised();
-        is_apart(one).cmp(&is_apart(other)).then(one.by_rank(other))
-    });
-    let worst = worst.and_then(|run| ranking.files.get(&(run.cell, run.seed)));
-    let Some((folder, worst)) = folder.zip(worst) else {
+    let shown = ranking.rows.iter().flatten().map(|tally| &tally.worst);
+    let worst = shown.min_by(|one, other| one.by_rank(other));
+    let Some((folder, worst)) = folder.zip(worst.and_then(|run| ranking.files.get(&run.id())))
+    else {
         return Vec::new();
     };
 
-    let runs = ranking.runs.values().flatten();
-    let saved = runs.filter_map(|run| Some((run, ranking.files.get(&(run.cell, run.seed))?)));
+    let saved = ranking
+        .files
+        .iter()
+        .map(|(id, name)| (&ranking.runs[id], name));
     let list = html! {
         ul {
             @for (run, name) in saved.sorted_by(|(one, _), (other, _)| one.by_rank(other)) {
                 li {
                     a href=(name) { (name) } ": "
-                    (human::joined(&ranking::combination(plan, run.cell), ", ", &ranking::clause(plan, run.cell)))
-                    " (" (plan.case(run.cell).targets().join("; ")) ")"
+                    (joined(&ranking::combination(plan, run.cell), ", ", &ranking::run_clause(plan, run)))
                 }
             }
         }
@@ -297,8 +318,12 @@ fn saved_files(plan: &Plan, ranking: &Ranking, folder: Option<&Folder>) -> Vec<B
 /// Says what the faults were, and what they left untested.
 fn caveats(results: &PlanResults, ranking: &Ranking, cases: &Cases) -> Vec<String> {
     let has = |kind| cases.kinds.contains(&kind);
-    let has_pairs = cases.all.iter().any(|case| case.pair.is_some());
+    let has_pairs = cases.all.iter().any(|case| case.id().second.is_some());
+    let cells = ranking.runs.keys().map(|&(cell, _)| cell).dedup();
+    let starts: BTreeSet<_> = cells.map(|cell| results.plan.case(cell).start).collect();
+    let starts = listed(starts.into_iter().map(human::length));
     let details = chain!(
+        (!starts.is_empty()).then(|| format!("faults begin at {starts}")),
         has_pairs.then(|| format!(
             "the second fault of a pair lasts {}",
             human::length(cases.second_length())
@@ -309,7 +334,7 @@ fn caveats(results: &PlanResults, ranking: &Ranking, cases: &Cases) -> Vec<Strin
         )),
         has(Kind::PowerLoss)
             .then(|| "a power loss drops up to 30 s of unflushed records".to_owned()),
-        ["each producer writes to all partitions in turn".to_owned()],
+        ["producers that name no partition write to all in turn".to_owned()],
     );
     let mut sentences = vec![
         details
@@ -333,18 +358,6 @@ fn caveats(results: &PlanResults, ranking: &Ranking, cases: &Cases) -> Vec<Strin
         ));
     }
 
-    let missing = results
-        .of_kind(CheckKind::NotSimulated)
-        .map(|total| &total.check);
-    for check in missing.unique_by(|check| &check.name) {
-        sentences.push(format!(
-            "* Not simulated: {}. {}",
-            check.name, check.evidence
-        ));
-    }
-    if ranking.rows.is_empty() && results.is_complete() {
-        sentences.push("No fault delayed, failed or lost a record.".to_owned());
-    }
     if !results.not_validated.is_empty() {
         let parts = results.not_validated.iter().join(", ");
         sentences.push(format!("Not validated against real Kafka: {parts}."));
@@ -361,6 +374,34 @@ fn entry(
 ) -> Entry {
     let plan = &results.plan;
     let total = problem.main.quoted();
+    let add_repeat = |entry: &mut Entry, run| {
+        if let Some((folder, name)) = folder.zip(ranking.files.get(&run)) {
+            entry.add(
+                Label::Repeat,
+                replay_command(plan, total, &folder.file(name)),
+            );
+            entry.command_on_page = Some(replay_command(plan, total, name.as_ref()));
+        }
+    };
+    if total.check.kind == CheckKind::Baseline && total.outcome.is_failure() {
+        let mut entry = Entry::new(Mark::Failed, against_baseline(ranking, total));
+        match baseline::regressions(ranking).first() {
+            Some((_, worst)) if total.check.is(Fact::NoMoreHarm) => {
+                entry.add(
+                    Label::When,
+                    ranking::run_clause(plan, &ranking.runs[&worst.worst]),
+                );
+                add_repeat(&mut entry, worst.worst);
+            }
+            _ => entry.add(Label::Why, &total.check.evidence),
+        }
+        return entry;
+    }
+    if total.check.excuse == Some(Excuse::AsInBaseline) {
+        let mut entry = problems::explained(results, problem);
+        entry.lines.clear();
+        return entry;
+    }
     // The table already has the runs and the cause of such a loss.
     if matches!(
         total.check.excuse,
@@ -390,35 +431,35 @@ fn entry(
         *text +=
             ". Only this fault was repeated; run the command with that change to test the others.";
     }
-    if let Some((cell, seed)) = total
-        .cell
-        .zip(total.seed)
-        .filter(|_| !total.fault.is_empty())
-    {
-        let runs: u64 = problem.main.totals.iter().map(|total| total.runs).sum();
-        let mut when = human::joined(
-            &ranking::combination(plan, cell),
-            ": ",
-            &ranking::clause(plan, cell),
-        );
-        if runs > 1 {
-            when += &format!(" (the worst of {} such runs)", count(runs));
+    if let Some(run) = ranking.run_of(total).filter(|_| !total.fault.is_empty()) {
+        let combination = ranking::combination(plan, run.cell);
+        let mut when = joined(&combination, ": ", &ranking::run_clause(plan, run));
+        let failed = failed_faults(ranking, total);
+        if failed.len() > 1 {
+            let verb = if total.check.kind.is_users() {
+                "break this limit"
+            } else {
+                "violate this guarantee"
+            };
+            when += &format!("; {} {verb}", counted_faults(failed.into_iter(), ""));
         }
         entry.add(Label::When, when);
-
-        if let Some((folder, name)) = folder.zip(ranking.files.get(&(cell, seed))) {
-            entry.add(
-                Label::Repeat,
-                replay_command(plan, total, &folder.file(name)),
-            );
-            entry.command_on_page = Some(replay_command(plan, total, name.as_ref()));
-        }
+        add_repeat(&mut entry, run.id());
     }
     entry.add(
         Label::Try,
         advice_on_kinds(plan, ranking, total).unwrap_or_default(),
     );
     entry
+}
+
+/// Returns the faults with which a run failed the check of a total.
+fn failed_faults(ranking: &Ranking, total: &CheckTotal) -> BTreeSet<FaultId> {
+    let failed = ranking
+        .tallies
+        .iter()
+        .filter(|(_, tally)| tally.has_failed_like(&total.check));
+    failed.map(|(&(fault, _), _)| fault).collect()
 }
 
 /// Returns the command that shows a failed check in the saved scenario at `path`.
@@ -441,57 +482,52 @@ fn advice_on_kinds(plan: &Plan, ranking: &Ranking, total: &CheckTotal) -> Option
         return None;
     }
 
-    let failed = ranking
-        .runs
-        .values()
-        .flatten()
-        .filter(|run| run.failed.contains(&total.check.id));
-    let failed = failed
-        .map(|run| plan.case(run.cell))
-        .filter(|case| case.pair.is_none());
-    let failed: BTreeSet<Kind> = failed.map(|case| case.first().1).collect();
+    let failed = failed_faults(ranking, total)
+        .into_iter()
+        .filter(|fault| fault.second.is_none());
+    let failed: BTreeSet<Kind> = failed.map(|fault| fault.first.1).collect();
     let cases = plan.cases(0).ok()?;
-    let kinds = cases.kinds.iter().map(|kind| kind.fault_kind()).dedup();
-    let met = kinds.filter(|&kind| failed.iter().all(|other| other.fault_kind() != kind));
+    let met = cases.kinds.iter().filter(|kind| !failed.contains(kind));
 
     let mut text = match met.map(|kind| kind.name()).join(",") {
         names if names.is_empty() || failed.is_empty() => {
-            "fuzz.kinds, to choose the faults that this limit is for.".to_owned()
+            "fuzz.kinds or fuzz.targets, to choose the faults that this limit is for.".to_owned()
         }
         names => format!(
             "--set fuzz.kinds={names}, if this limit is only for those faults. Each of them alone met it."
         ),
     };
     if failed.contains(&Kind::CutFromClients) {
-        text += " No cluster meets a limit on outages under a cut from its clients, which is of the kind partition.";
+        text += " No cluster meets a limit on outages under cut-from-clients.";
     }
     Some(text)
 }
 
-/// Returns a row of the table for `--format json`.
-fn row_json(plan: &Plan, ranking: &Ranking, row: &RankingRow) -> Value {
-    let runs = row.runs().iter().map(|shown| {
-        let run = &shown.highest;
-        json!({
-            "fault": plan.case(run.cell).name(),
-            "profile": plan.profile(run.cell).name(),
-            "settings": plan.settings(run.cell),
-            "seed": run.seed,
-            "records_lost": run.damage.lost as u64,
-            "records_failed": run.damage.failed as u64,
-            "unavailable_ms_max": run.damage.outage_ms,
-            "consumer_gap_ms_max": run.damage.stall_ms,
-            "is_lower_bound": run.is_open,
-            "why": ranking::why(plan, shown),
-            "not_simulated": run.not_simulated,
-            "file": ranking.files.get(&(run.cell, run.seed)),
-        })
+/// Returns a tally of the table for `--format json`. Its values have the names of their columns in `worst.csv`.
+fn tally_json(plan: &Plan, ranking: &Ranking, tally: &Tally) -> Value {
+    let run = &tally.worst;
+    let readings = || ranking.columns.iter().zip(&tally.values);
+    let lower_bounds =
+        readings().filter(|(_, reading)| reading.is_some_and(|own| own.is_lower_bound));
+    let mut row = json!({
+        "fault": run.fault.name(),
+        "description": run.fault.clause(),
+        "profile": plan.profile(run.cell).name(),
+        "settings": plan.settings(run.cell),
+        "runs": tally.runs,
+        "has_failed": tally.has_failed(),
+        "lower_bounds": lower_bounds.map(|(column, _)| column.name()).collect_vec(),
+        "is_loss_unpromised": tally.values.iter().flatten().any(|reading| reading.is_unpromised),
+        "lacks_simulation": tally.lacks_simulation,
+        "targets": plan.case(run.cell).targets().join(";"),
+        "cell": run.cell,
+        "seed": run.seed,
+        "why": ranking::why(plan, ranking, run),
+        "wait": ranking.reasons.get(&run.id()).map(|reason| &reason.wait),
+        "file": ranking.files.get(&run.id()),
     });
-    json!({
-        "description": ranking::label(plan, row),
-        "faults": row.cells.iter().map(|&cell| plan.case(cell).name()).unique().collect_vec(),
-        "is_rest": row.is_rest,
-        "is_promised": !row.worst.run.is_unpromised(),
-        "runs": runs.collect_vec(),
-    })
+    for (column, reading) in readings() {
+        row[column.name()] = json!(reading.map(|reading| reading.value));
+    }
+    row
 }

@@ -37,6 +37,8 @@ pub struct Pairs {
 pub enum Contrast {
     /// A pair is two runs.
     Runs,
+    /// A pair is two runs. The difference is one of this many, of which any clear one counts.
+    RunsAmong(f64),
     /// A pair is two means over several runs. It was chosen as the largest of this many candidates.
     Means(f64),
 }
@@ -119,6 +121,9 @@ impl Pairs {
         let (interval, candidates) = match contrast {
             Contrast::Runs if metric.is_share() => (self.share_interval(), 1.0),
             Contrast::Runs => (differences.mean_interval(1.0, 0.0), 1.0),
+            Contrast::RunsAmong(candidates) => {
+                (differences.mean_interval(candidates, 0.0), candidates)
+            }
             Contrast::Means(candidates) => (
                 differences.mean_interval(candidates, EFFECT_VARIATION_FREE),
                 candidates,

@@ -100,10 +100,14 @@ impl Plan {
         let seed = self.further_seeds().is_none().then_some(first);
         let seeds = match self.kind() {
             CommandKind::Replay => (count > 1).then_some(count),
-            _ => self.find().is_none().then_some(count),
+            _ => (self.find().is_none() && !self.has_default_seeds()).then_some(count),
         };
         self.command(&[
             options("--faults", self.faults_max()),
+            options(
+                "--baseline",
+                self.baseline().map(|baseline| &baseline.folder),
+            ),
             options("--vary", self.varied_axes().iter().map(Axis::source_text)),
             options("--find", self.searched_range()),
             options("--where", self.condition().map(RunCondition::text)),

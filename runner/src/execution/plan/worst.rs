@@ -1,35 +1,105 @@
 //! Makes the fault a dimension of a [`Plan`], for `isrlab worst`.
 //!
-//! The cells below [`Plan::cells`] are the user's scenario, and never run. Each further block of that many cells has the
-//! next [`Case`] of each combination. So the fault is the most significant digit of a cell's number.
+//! The cells below [`Plan::cells`] are the user's scenario, and never run. Each further block of that many cells has one
+//! [`Case`] of each combination. The number of a block has three digits: the case, the
+//! [turn](Cases::in_turn) that gives it a start, and the *side*, which is 1 for the baseline.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use itertools::Itertools;
 
 use super::{Cell, Mode, Plan};
+use crate::execution::command_kind::CommandKind;
+use crate::execution::folder::{Manifest, Original};
 use crate::faults::{CASES_MAX, Case, Cases, Kind};
 use crate::{RunError, Source};
 
-/// The default number of seeds of a single fault, and of the worst pairs.
+/// The default number of seeds of the worst pairs.
 const SEEDS: u64 = 3;
+/// By default, a single fault gets at least this many runs over all its targets.
+const FAULT_RUNS_MIN: usize = 20;
+/// A target that looks worse than in the baseline is repeated until it has at most this many runs.
+pub(crate) const COMPARED_RUNS_MAX: u64 = 64;
+const SIDES: usize = 2;
 
 /// The faults that replace those of a plan's scenario.
 #[derive(Clone, Debug)]
 pub struct FaultDimension {
     /// The most faults in one run: 1 or 2.
     pub faults_max: u8,
+    /// Whether the command lacks `--seeds`, so that the cluster decides the number of runs.
+    pub(super) has_default_seeds: bool,
+    pub(super) baseline: Option<Arc<Baseline>>,
     /// The cases of each combination that was needed so far. All copies of the plan share them.
     cases: Arc<Mutex<BTreeMap<usize, Arc<Cases>>>>,
 }
 
+/// An earlier `isrlab worst`, with which a plan is compared.
+#[derive(Debug)]
+pub struct Baseline {
+    /// Its folder, as the user named it.
+    pub folder: String,
+    /// Its plan, which has no baseline of its own.
+    pub plan: Plan,
+}
+
 impl FaultDimension {
-    pub(super) fn new(faults_max: u8) -> Self {
+    pub(super) fn new(faults_max: u8, has_default_seeds: bool, baseline: Option<Baseline>) -> Self {
         FaultDimension {
             faults_max,
+            has_default_seeds,
+            baseline: baseline.map(Arc::new),
             cases: Arc::default(),
         }
+    }
+}
+
+impl Baseline {
+    /// Reads the plan in a folder, and nothing else. Its runs are done again, so that a new version of isrlab is no change.
+    ///
+    /// # Errors
+    /// If the folder has no finished result of `isrlab worst` without `--vary`.
+    pub fn open(folder: &Path) -> Result<Self, RunError> {
+        let refuse = |problem: String| {
+            Err(RunError::refused(format!(
+                "--baseline {} {problem}\n  accepted: the folder that an earlier `isrlab worst` wrote, without --vary",
+                folder.display()
+            )))
+        };
+        if !folder.is_dir() {
+            return refuse("is not a folder".to_owned());
+        }
+        match Manifest::find(folder)? {
+            Some(manifest) if manifest.kind == CommandKind::Worst => {}
+            Some(manifest) => {
+                return refuse(format!("holds the results of `{}`", manifest.command));
+            }
+            None => return refuse("has no manifest.json of isrlab".to_owned()),
+        }
+
+        let (original, mut plan) = Original::open(folder)?;
+        match &mut plan.mode {
+            Mode::Worst(faults) if plan.axes.is_empty() => faults.baseline = None,
+            _ => return refuse("has several combinations of values".to_owned()),
+        }
+        let folder = original.path.to_string_lossy().into_owned();
+        Ok(Baseline { folder, plan })
+    }
+
+    /// Returns the combination with which the `cell` of another `plan` is compared: that of the same profile, or the only one.
+    pub fn combination_for(&self, plan: &Plan, cell: usize) -> Result<usize, RunError> {
+        let wanted = plan.profile(cell).name();
+        let mut names = self.plan.profiles.iter().map(|profile| profile.name());
+        let same = names.clone().position(|name| name == wanted);
+        same.or((names.len() == 1).then_some(0)).ok_or_else(|| {
+            RunError::refused(format!(
+                "--baseline {} has {}, and so none to compare with {wanted}\n  accepted: one of those profiles, or a baseline with only one",
+                self.folder,
+                names.join(", ")
+            ))
+        })
     }
 }
 
@@ -43,12 +113,35 @@ impl Plan {
         faults_max: u8,
         vary: &[String],
         seeds: Option<u64>,
+        baseline: Option<Baseline>,
     ) -> Result<Self, RunError> {
         let mut plan = self.into_sweep(vary, seeds.or(Some(SEEDS)))?;
         // The scenario's `[sweep]` is about its own faults.
         plan.axes.truncate(vary.len());
-        plan.mode = Mode::Worst(FaultDimension::new(faults_max));
+        plan.mode = Mode::Worst(FaultDimension::new(faults_max, seeds.is_none(), baseline));
         Ok(plan)
+    }
+
+    /// Returns the value of `--baseline`.
+    pub fn baseline(&self) -> Option<&Baseline> {
+        match &self.mode {
+            Mode::Worst(faults) => faults.baseline.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Whether it is `isrlab worst` without `--seeds`.
+    pub(super) fn has_default_seeds(&self) -> bool {
+        matches!(&self.mode, Mode::Worst(faults) if faults.has_default_seeds)
+    }
+
+    /// Returns the runs of each target of a single fault that has this many `targets`.
+    pub(crate) fn runs_per_target(&self, cases: &Cases, targets: usize) -> u64 {
+        if self.has_default_seeds() {
+            FAULT_RUNS_MIN.div_ceil(targets).max(cases.starts().len()) as u64
+        } else {
+            self.seeds.count
+        }
     }
 
     /// Returns the cell that has the profile and the values of `cell`, without its fault.
@@ -56,33 +149,45 @@ impl Plan {
         self.source(cell) % self.cells()
     }
 
-    /// Returns the cell of a combination with the case of this number.
-    pub(crate) fn cell_of_case(&self, combination: usize, case: usize) -> usize {
-        (case + 1) * self.cells() + combination
+    /// Returns the cell and the seed of one run, counted from 0, of the case with this `index` in a combination's `cases`.
+    pub(crate) fn run_of_case(
+        &self,
+        combination: usize,
+        cases: &Cases,
+        index: usize,
+        run: u64,
+    ) -> (usize, u64) {
+        // A pair has only one start.
+        let is_pair = cases.all[index].id().second.is_some();
+        let turn = if is_pair {
+            0
+        } else {
+            run as usize % cases.turns()
+        };
+        let block = (index * cases.turns() + turn) * SIDES;
+        (
+            (block + 1) * self.cells() + combination,
+            self.seeds.first + run,
+        )
     }
 
-    /// Returns the cells that have the case of `cell` under each profile. With varied keys, that is only `cell`.
-    pub(crate) fn under_each_profile(&self, cell: usize) -> Vec<usize> {
-        if !self.axes.is_empty() {
-            return vec![cell];
-        }
-        let counterpart = |combination| {
-            let (own, other) = (self.cases(cell).ok()?, self.cases(combination).ok()?);
-            let number = other.counterpart(&own, self.case_number(cell)?)?;
-            Some(self.cell_of_case(combination, number))
-        };
-        self.distinct_combinations()
-            .filter_map(counterpart)
-            .collect()
+    /// Returns the cell that has the case of `cell` in the cluster of the baseline.
+    pub(crate) fn in_baseline(&self, cell: usize) -> usize {
+        cell + self.cells()
+    }
+
+    /// Whether a cell has the cluster of the baseline.
+    pub fn is_in_baseline(&self, cell: usize) -> bool {
+        self.block(cell).is_some_and(|block| block % SIDES == 1)
     }
 
     /// Returns the cells without a case that have runs of their own.
-    pub(crate) fn distinct_combinations(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn distinct_combinations(&self) -> impl Iterator<Item = usize> + Clone {
         (0..self.cells()).filter(|&cell| self.source(cell) == cell)
     }
 
-    /// Returns the number of the cell's case; `None` if the cell has the scenario's own faults.
-    pub fn case_number(&self, cell: usize) -> Option<usize> {
+    /// Returns the number of the cell's block; `None` if the cell has the scenario's own faults.
+    pub(super) fn block(&self, cell: usize) -> Option<usize> {
         (cell / self.cells()).checked_sub(1)
     }
 
@@ -106,25 +211,48 @@ impl Plan {
         Ok(known.entry(combination).or_insert(Arc::new(cases)).clone())
     }
 
+    /// Returns the cases in the baseline with which those of `cell` are compared; `None` without a baseline.
+    pub(crate) fn baseline_cases(&self, cell: usize) -> Result<Option<Arc<Cases>>, RunError> {
+        let cases =
+            |baseline: &Baseline| baseline.plan.cases(baseline.combination_for(self, cell)?);
+        self.baseline().map(cases).transpose()
+    }
+
     /// Returns the case of a cell that has run.
     ///
     /// # Panics
     /// If the cell has no case.
     pub fn case(&self, cell: usize) -> Case {
         let cases = self.cases(cell).expect("the cell was prepared before");
-        cases.all[self.case_number(cell).expect("the cell has a case")].clone()
+        self.case_among(&cases, cell).expect("the cell has a case")
     }
 
-    /// Builds the cell with this `number`, which has the `case` with that number.
-    pub(super) fn prepare_case(&self, number: usize, case: usize) -> Result<Cell, RunError> {
-        let cases = self.cases(number)?;
-        let Some(case) = cases.all.get(case) else {
-            return Err(RunError::refused(format!("the plan has no cell {number}")));
-        };
+    fn case_among(&self, cases: &Cases, cell: usize) -> Option<Case> {
+        let number = self.block(cell)? / SIDES;
+        cases.in_turn(number / cases.turns(), number % cases.turns())
+    }
 
-        let scenario = cases.base.with_file(cases.file(case))?;
-        let mut cell = self.cell_with(number, scenario)?;
-        cell.policy.gate = self.gate.with_scenario(&cases.base);
+    /// Builds a cell that has a case.
+    pub(super) fn prepare_case(&self, number: usize) -> Result<Cell, RunError> {
+        let missing = || RunError::refused(format!("the plan has no cell {number}"));
+        let mut cases = self.cases(number)?;
+        let mut case = self.case_among(&cases, number).ok_or_else(missing)?;
+        let mut profile = self.profile(number);
+        let gate = self.gate.with_scenario(&cases.base);
+        let length = cases.length;
+
+        // The baseline gives only its cluster. It has the same times, and is judged in the same way.
+        if let Some(baseline) = self.baseline().filter(|_| self.is_in_baseline(number)) {
+            let combination = baseline.combination_for(self, number)?;
+            profile = baseline.plan.profile(combination);
+            cases = baseline.plan.cases(combination)?;
+            case = cases.counterpart(&case).ok_or_else(missing)?;
+        }
+
+        let scenario = cases.base.with_file(cases.file(&case, length))?;
+        let mut cell = Cell::new(number, scenario, profile)?;
+        cell.policy = self.policy();
+        cell.policy.gate = gate;
         cell.policy.source = Source::FaultTable(case.severity(&cases.spec));
         cell.spec.ends_after_recovery = cases.ends_after_recovery;
         cell.lasts_until_recovery = true;
@@ -135,30 +263,47 @@ impl Plan {
 /// Refuses a scenario that has nothing to try, or too much.
 fn check_cases(cases: &Cases, plan: &Plan) -> Result<(), RunError> {
     let name = &plan.reference;
+    let refuse = |message: String| Err(RunError::refused(message));
     if cases.base.file().producers.is_empty() {
-        return Err(RunError::refused(format!(
+        return refuse(format!(
             "{name} has no producer, so no fault can harm a record\n  accepted: a [[producer]] with a rate for each topic"
-        )));
+        ));
+    }
+    if cases.kinds.is_empty() {
+        let kinds = Kind::singles().map(Kind::name).join(", ");
+        return refuse(format!(
+            "fuzz.kinds has no kind of fault that isrlab worst tries\n  accepted: {kinds}, or partition for all cuts"
+        ));
+    }
+    let is_hit = |target| {
+        cases
+            .all
+            .iter()
+            .any(|case| case.id().first.0.target() == target)
+    };
+    if let Some(target) = cases.targets.iter().find(|&&target| !is_hit(target)) {
+        return refuse(format!(
+            "fuzz.targets has {}, but {name} has none that a fault of fuzz.kinds can hit\n  accepted: other targets or kinds, or a cluster with racks",
+            format!("{target:?}").to_lowercase()
+        ));
     }
     if cases.all.is_empty() {
-        let kinds = Kind::singles().map(Kind::fault_kind).dedup();
-        return Err(RunError::refused(format!(
-            "fuzz.kinds has no kind of fault that isrlab worst tries\n  accepted: {}",
-            kinds.map(|kind| kind.name()).join(", ")
-        )));
+        return refuse(format!(
+            "{name} has nothing that a fault of fuzz.kinds can hit\n  accepted: other kinds"
+        ));
     }
     if cases.all.len() > CASES_MAX {
-        return Err(RunError::refused(format!(
+        return refuse(format!(
             "{name} has more than {CASES_MAX} faults and pairs to try\n  accepted: fewer kinds in fuzz.kinds, or fewer topics with settings of their own"
-        )));
+        ));
     }
     // A saved scenario states its seed, and TOML has only signed integers.
-    if plan.seeds.first.saturating_add(plan.seeds.count - 1) > i64::MAX as u64 {
-        return Err(RunError::refused(format!(
-            "--seed {} is too large for a saved scenario\n  accepted: seeds up to {}",
-            plan.seeds.first,
-            i64::MAX
-        )));
+    let seed_max = i64::MAX as u64 - plan.seeds.count.max(COMPARED_RUNS_MAX);
+    if plan.seeds.first > seed_max {
+        return refuse(format!(
+            "--seed {} is too large for a saved scenario\n  accepted: seeds up to {seed_max}",
+            plan.seeds.first
+        ));
     }
     Ok(())
 }

@@ -1,27 +1,30 @@
 //! Chooses the runs of `isrlab worst`, and adds them up.
 //!
-//! There are three rounds: the single faults with all seeds, the pairs with one seed, and the worst pairs with the other
-//! seeds. The results have one cell for each *combination* of a profile and varied values, which adds up all its faults.
+//! There are three rounds: the single faults on each target, the pairs with one seed, and the worst pairs with the other
+//! seeds. A [baseline](crate::Baseline) gets the same runs, and adds rounds. The results have one cell for each
+//! *combination* of a profile and varied values, which adds up all its faults.
 
+mod baseline;
 mod rows;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use isrlab_protocol::properties::Property;
 use isrlab_scenarios::ScenarioPart;
-use isrlab_sim::event::Cause;
-use itertools::{Itertools, chain, iproduct};
+use isrlab_sim::summary::MetricId;
+use itertools::{Itertools, chain};
 
 use super::replaced::{as_written, untested_expectations, untested_invariants};
+use crate::execution::ranking::excess;
 use crate::execution::results::CellTotals;
 use crate::execution::unused;
 use crate::{
-    Budget, Check, CheckId, CheckKind, CheckTotal, Control, Damage, Fact, Observation, Plan,
-    PlanResults, RankedRun, Ranking, Reason, Records, Rounds, RunError, RunRecord, Stop, Strategy,
-    Void,
+    Budget, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Observation, Outcome, Plan,
+    PlanResults, Ranking, Records, Rounds, RunError, RunId, RunRecord, Stop, Strategy, Tally, Void,
 };
 
-pub use crate::faults::{Case, Cases, Kind, Pair, Role, SLOW_DISK_EXTRA, Timing};
+pub use crate::faults::{Case, Cases, FaultId, Kind, Role, SLOW_DISK_EXTRA, Timing};
 
 /// This many pairs of the highest rank get all seeds, and so do this many with the longest outages.
 const WORST_PAIRS: usize = 20;
@@ -33,13 +36,16 @@ const PAIRS_PER_CAUSE: usize = 5;
 /// # Errors
 /// If an option is invalid, or a combination has no producer.
 pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
-    plan.check_with(control, |cell| plan.cases(cell).map(drop))
+    plan.check_with(control, |cell| {
+        plan.cases(cell)?;
+        plan.baseline_cases(cell).map(drop)
+    })
 }
 
 /// The strategy of `isrlab worst`. It ranks the runs, and selects the rows of the table.
 pub struct WorstFaults<'a> {
-    /// Returns the reason for the longest outage of a run.
-    pub find_reason: &'a mut dyn FnMut(&RankedRun) -> Result<Reason, RunError>,
+    /// Interrupts the repetitions that find the reason of each row.
+    pub control: Control<'a>,
 }
 
 impl Strategy for WorstFaults<'_> {
@@ -55,7 +61,8 @@ impl Strategy for WorstFaults<'_> {
 
     fn add_up(self, plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), RunError> {
         let (results, mut ranking) = add_up(plan, records)?;
-        ranking.select_rows(plan, self.find_reason)?;
+        ranking.select_rows(&results);
+        ranking.find_reasons(plan, self.control)?;
         Ok((results, ranking))
     }
 
@@ -69,134 +76,150 @@ impl Strategy for WorstFaults<'_> {
 }
 
 fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
+    let mut ranking = Ranking::new(plan);
+    let mut round = |runs: Vec<RunId>, later_runs, ranking: &mut Ranking| {
+        let mut all = runs.clone();
+        for (cell, seed) in runs {
+            let cases = plan.baseline_cases(cell)?;
+            if cases.is_some_and(|cases| cases.counterpart(&plan.case(cell)).is_some()) {
+                all.push((plan.in_baseline(cell), seed));
+            }
+        }
+        rounds.run(all, later_runs, |record| {
+            ranking.add(plan, &judged(plan, record))
+        })
+    };
+
     let mut singles = Vec::new();
+    let mut pair_count = 0;
+    for combination in plan.distinct_combinations() {
+        let cases = plan.cases(combination)?;
+        let targets = cases.all.iter().counts_by(Case::id);
+        for (index, fault) in cases.all.iter().map(Case::id).enumerate() {
+            if fault.second.is_some() {
+                pair_count += 1;
+                continue;
+            }
+            let runs = 0..plan.runs_per_target(&cases, targets[&fault]);
+            singles.extend(runs.map(|run| plan.run_of_case(combination, &cases, index, run)));
+        }
+    }
+    if !round(singles, pair_count, &mut ranking)? {
+        return Ok(());
+    }
+
+    let pairs = runs_of_pairs(plan, promising_pairs(plan, &ranking)?, 0..1)?;
+    if !round(pairs, 0, &mut ranking)? {
+        return Ok(());
+    }
+    let mut next = runs_of_pairs(plan, worst_pairs(plan, &ranking), 1..plan.seeds.count)?;
+    while round(next, 0, &mut ranking)? && plan.baseline().is_some() {
+        next = ranking.compare(plan)?.wanted;
+        if next.is_empty() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns these `runs` of each of the `pairs`, which have their combination.
+///
+/// Profiles stand side by side, so a pair gets the same runs under all of them.
+fn runs_of_pairs(
+    plan: &Plan,
+    pairs: Vec<(FaultId, usize)>,
+    runs: Range<u64>,
+) -> Result<Vec<RunId>, RunError> {
+    let group = |combination| (!plan.axes.is_empty()).then_some(combination);
+    let pairs = pairs
+        .into_iter()
+        .map(|(fault, combination)| (fault, group(combination)));
+    let pairs: BTreeSet<_> = pairs.collect();
+
+    let mut ids = Vec::new();
+    for combination in plan.distinct_combinations() {
+        let cases = plan.cases(combination)?;
+        let wanted = cases
+            .all
+            .iter()
+            .positions(|case| pairs.contains(&(case.id(), group(combination))));
+        let all = wanted.cartesian_product(runs.clone());
+        ids.extend(all.map(|(index, run)| plan.run_of_case(combination, &cases, index, run)));
+    }
+    Ok(ids)
+}
+
+/// Returns the pairs whose first fault has the effect for which the second one waits.
+fn promising_pairs(plan: &Plan, ranking: &Ranking) -> Result<Vec<(FaultId, usize)>, RunError> {
+    let outage = ranking.column_of(MetricId::UnavailableMsMax);
     let mut pairs = Vec::new();
     for combination in plan.distinct_combinations() {
-        for (number, case) in plan.cases(combination)?.all.iter().enumerate() {
-            let cell = plan.cell_of_case(combination, number);
-            if case.pair.is_some() {
-                &mut pairs
-            } else {
-                &mut singles
+        let cases = plan.cases(combination)?;
+        for fault in cases.all.iter().map(Case::id) {
+            let Some(([first, _], (.., timing))) = fault.halves().zip(fault.second) else {
+                continue;
+            };
+            let has_effect = |alone: &Tally| match timing {
+                Timing::AtStart => true,
+                Timing::AfterShrink => alone.has_shrunk,
+                // The outage still lasts when the second fault begins.
+                Timing::AtEnd => outage
+                    .and_then(|column| alone.values[column])
+                    .is_some_and(|longest| 2.0 * longest.value > cases.length.as_millis() as f64),
+            };
+            if ranking
+                .tallies
+                .get(&(first, combination))
+                .is_none_or(has_effect)
+            {
+                pairs.push((fault, combination));
             }
-            .push(cell);
         }
     }
-
-    let seeds = plan.seeds.iter().collect_vec();
-    let mut alone = Alone::default();
-    let runs = iproduct!(singles, seeds.iter().copied());
-    let read = |record| alone.add(&RankedRun::of(&record));
-    if !rounds.run(runs, pairs.len(), read)? {
-        return Ok(());
-    }
-
-    pairs.retain(|&cell| alone.is_worth_trying(plan, cell));
-    let mut harmful = Vec::new();
-    // Profiles stand side by side, so a pair gets the same seeds under all of them.
-    let under_each_profile = |cells: Vec<usize>| {
-        let all = cells
-            .into_iter()
-            .flat_map(|cell| plan.under_each_profile(cell));
-        all.sorted().dedup()
-    };
-    let runs = under_each_profile(pairs).map(|cell| (cell, seeds[0]));
-    let read = |record| {
-        let run = RankedRun::of(&record);
-        harmful.extend(alone.is_exceeded_by(plan, &run).then_some(run));
-    };
-    if !rounds.run(runs, 0, read)? {
-        return Ok(());
-    }
-
-    let by_combination = harmful
-        .into_iter()
-        .into_group_map_by(|run| plan.combination_of(run.cell));
-    // The cells get sorted, so the order of the map does not matter.
-    let worst = by_combination.into_values().flat_map(worst_cells);
-    let runs = iproduct!(
-        under_each_profile(worst.collect()),
-        seeds[1..].iter().copied()
-    );
-    rounds.run(runs, 0, drop).map(drop)
+    Ok(pairs)
 }
 
-/// Returns the cells of the pairs that get all seeds.
-fn worst_cells(mut runs: Vec<RankedRun>) -> Vec<usize> {
-    runs.sort_by(RankedRun::by_rank);
-    let by_cause = runs
+/// Returns the pairs that get all seeds.
+fn worst_pairs(plan: &Plan, ranking: &Ranking) -> Vec<(FaultId, usize)> {
+    let harmful = ranking
+        .tallies
         .iter()
-        .into_group_map_by(|run| run.cause().map(Cause::name));
-    let highest = by_cause.into_iter().flat_map(|(cause, runs)| {
-        let count = cause.map_or(WORST_PAIRS, |_| PAIRS_PER_CAUSE);
-        runs.into_iter().take(count)
-    });
+        .filter(|&(&(fault, combination), tally)| {
+            fault.second.is_some() && ranking.adds_harm(tally, combination)
+        });
+    let by_rank = harmful.sorted_by(|(_, one), (_, other)| one.worst.by_rank(&other.worst));
+    let mut by_combination = by_rank.into_group_map_by(|((_, combination), _)| *combination);
 
-    let by_outage = runs
-        .iter()
-        .sorted_by(|one, other| other.damage.outage_ms.total_cmp(&one.damage.outage_ms));
-    let worst = chain!(highest, by_outage.take(WORST_PAIRS));
-    worst.map(|run| run.cell).collect()
-}
-
-/// What each single fault did in all its seeds, by its cell.
-#[derive(Default)]
-struct Alone(BTreeMap<usize, Effects>);
-
-#[derive(Default)]
-struct Effects {
-    damage: Damage,
-    has_shrunk: bool,
-    causes: Vec<Cause>,
-    failed: Vec<CheckId>,
-}
-
-impl Alone {
-    fn add(&mut self, run: &RankedRun) {
-        let effects = self.0.entry(run.cell).or_default();
-        effects.damage = effects.damage.max(run.damage);
-        effects.has_shrunk |= run.has_shrunk;
-        effects.causes.extend(run.cause());
-        effects.failed.extend(run.failed.iter().cloned());
+    let outage = ranking.column_of(MetricId::UnavailableMsMax);
+    let outage_ms = |tally: &Tally| {
+        outage
+            .and_then(|column| tally.values[column])
+            .map_or(0.0, |longest| longest.value)
+    };
+    let mut worst = Vec::new();
+    for pairs in plan
+        .distinct_combinations()
+        .filter_map(|combination| by_combination.remove(&combination))
+    {
+        let by_cause = pairs.iter().into_group_map_by(|(_, tally)| {
+            let violation = tally.worst.violation.as_ref();
+            violation.map(|violation| violation.cause.name())
+        });
+        // The runs get sorted, so the order of the map does not matter.
+        let of_causes = by_cause
+            .into_values()
+            .flat_map(|pairs| pairs.into_iter().take(PAIRS_PER_CAUSE));
+        let by_outage = pairs
+            .iter()
+            .sorted_by(|(_, one), (_, other)| outage_ms(other).total_cmp(&outage_ms(one)));
+        let chosen = chain!(
+            pairs.iter().take(WORST_PAIRS),
+            of_causes,
+            by_outage.take(WORST_PAIRS)
+        );
+        worst.extend(chosen.map(|(key, _)| **key));
     }
-
-    /// Returns the effects of the two faults of the `pair` in a cell. An interrupt can have left them unknown.
-    fn of(&self, plan: &Plan, cell: usize, pair: &Pair) -> Option<[&Effects; 2]> {
-        let combination = plan.combination_of(cell);
-        let [first, second] = pair
-            .singles
-            .map(|case| self.0.get(&plan.cell_of_case(combination, case)));
-        Some([first?, second?])
-    }
-
-    /// Whether the first fault of a cell's pair has the effect for which the second one waits.
-    fn is_worth_trying(&self, plan: &Plan, cell: usize) -> bool {
-        let Some(pair) = plan.case(cell).pair else {
-            return true;
-        };
-        let (Some([first, _]), Ok(cases)) = (self.of(plan, cell, &pair), plan.cases(cell)) else {
-            return true;
-        };
-        match pair.timing {
-            Timing::AtStart => true,
-            Timing::AfterShrink => first.has_shrunk,
-            // The outage still lasts when the second fault begins.
-            Timing::AtEnd => 2.0 * first.damage.outage_ms > cases.length.as_millis() as f64,
-        }
-    }
-
-    /// Whether a run did more than each of its faults does alone. That is true of a single fault.
-    fn is_exceeded_by(&self, plan: &Plan, run: &RankedRun) -> bool {
-        let pair = plan.case(run.cell).pair;
-        let Some([first, second]) = pair.and_then(|pair| self.of(plan, run.cell, &pair)) else {
-            return true;
-        };
-        let is_new = |cause| !chain!(&first.causes, &second.causes).contains(&cause);
-        let fails_anew = |id| !chain!(&first.failed, &second.failed).contains(id);
-        run.damage.exceeds(first.damage.max(second.damage))
-            || run.cause().is_some_and(is_new)
-            || run.failed.iter().any(fails_anew)
-    }
+    worst
 }
 
 /// States which checks of a record are void in `isrlab worst`, and names them as the user's scenario does.
@@ -218,9 +241,21 @@ fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
         CheckId::Fact(Fact::LongEnough) => has_violation.then_some(Void::SearchedFaults),
         _ => None,
     };
-    let profile = plan.profile(record.cell);
+    let (side, cell) = match plan.baseline().filter(|_| plan.is_in_baseline(record.cell)) {
+        Some(baseline) => (
+            &baseline.plan,
+            baseline.combination_for(plan, record.cell).unwrap_or(0),
+        ),
+        None => (plan, record.cell),
+    };
     let policy = plan.policy();
-    let checks = as_written(record.checks, &plan.scenario, profile, &policy, void_of);
+    let checks = as_written(
+        record.checks,
+        &side.scenario,
+        side.profile(cell),
+        &policy,
+        void_of,
+    );
     RunRecord {
         checks: checks.collect(),
         ..record
@@ -230,21 +265,20 @@ fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
 /// Adds up and ranks the [`judged`] records.
 fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), RunError> {
     let mut results = PlanResults::new(plan, plan.command_line(), Stop::Interrupt);
-    let mut ranking = Ranking::default();
+    let mut ranking = Ranking::new(plan);
     let mut sums: BTreeMap<usize, CellTotals> = BTreeMap::new();
-    let mut alone = Alone::default();
+    // The run that breaks an expectation most, by the combination and the index of the expectation.
+    let mut quoted: BTreeMap<(usize, usize), CheckTotal> = BTreeMap::new();
 
     for record in records {
         let mut record = record?;
-        let combination = plan.combination_of(record.cell);
-        // The single faults of a combination have lower numbers than its pairs.
-        let mut run = RankedRun::of(&record);
-        run.adds_harm = alone.is_exceeded_by(plan, &run);
-        if plan.case(record.cell).pair.is_none() {
-            alone.add(&run);
+        ranking.add(plan, &record);
+        if plan.is_in_baseline(record.cell) {
+            results.runs_finished += 1;
+            continue;
         }
-        ranking.runs.entry(combination).or_default().push(run);
 
+        let combination = plan.combination_of(record.cell);
         let CellTotals { result, checks } = sums.entry(combination).or_default();
         result.add(&record, plan);
         result.cell = combination;
@@ -253,34 +287,67 @@ fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), R
             cell: Some(record.cell),
             ..CheckTotal::of_searched_run(check, record.seed)
         });
-        CheckTotal::add_all_to(of_run.collect(), checks, |check| {
-            needs_each_fault(check, plan)
-        });
+        let of_run = of_run.collect_vec();
+
+        for total in of_run
+            .iter()
+            .filter(|total| total.outcome == Outcome::Failed)
+        {
+            if let Some(index) = total.check.id.expectation() {
+                let worst = quoted
+                    .entry((combination, index))
+                    .or_insert_with(|| total.clone());
+                if excess(&total.check, &ranking.columns) > excess(&worst.check, &ranking.columns) {
+                    worst.clone_from(total);
+                }
+            }
+        }
+        CheckTotal::add_all_to(of_run, checks, |check| needs_each_fault(check, plan));
     }
 
+    let policy = plan.policy();
     for (combination, mut sums) in sums {
         for total in sums
             .checks
             .iter_mut()
             .filter(|total| total.outcome.needs_attention())
         {
+            let index = total.check.id.expectation();
+            if let Some(worst) = index.and_then(|index| quoted.remove(&(combination, index))) {
+                (total.check, total.cell, total.seed) = (worst.check, worst.cell, worst.seed);
+            }
             total.fault = total
                 .cell
-                .map(|cell| plan.case(cell).name())
+                .map(|cell| plan.case(cell).id().name())
                 .unwrap_or_default();
+
+            let failure = (total.check.id.clone(), total.check.cause);
+            if total.outcome == Outcome::Failed && ranking.baseline_has(plan, combination, &failure)
+            {
+                let voided_by = Some(Void::AsInBaseline);
+                let observation = total.check.clone().into_observation();
+                let check = Check::new(
+                    Observation {
+                        voided_by,
+                        ..observation
+                    },
+                    &policy,
+                );
+                // Nothing excuses a required property.
+                if check.outcome() != Outcome::Failed {
+                    (total.outcome, total.check) = (check.outcome(), check);
+                }
+            }
         }
         let gaps = gaps(plan, combination, &*plan.cases(combination)?, &sums.checks);
-        let policy = plan.policy();
         sums.checks
             .extend(gaps.into_iter().map(|gap| CheckTotal::new(gap, &policy)));
         results.add_cell(sums);
     }
-    for runs in ranking.runs.values_mut() {
-        runs.sort_by(RankedRun::by_rank);
-    }
 
-    let untested = untested_expectations(&results);
-    Ok((results.finish(Some(plan.runs()), untested), ranking))
+    let mut of_command = untested_expectations(&results);
+    of_command.extend(ranking.finish_comparison(plan)?);
+    Ok((results.finish(Some(plan.runs()), of_command), ranking))
 }
 
 /// Whether the worst outcome of a check counts, even if that is a missing test. Otherwise one run that tests it is enough.

@@ -322,6 +322,7 @@ impl SchemaNode {
             self.variants()
                 .map(|variant| variant.text("const"))
                 .chain(self.strings("enum"))
+                .chain(self.strings("x-choices"))
                 .collect()
         })
     }

@@ -9,7 +9,7 @@
 use std::cell::Cell;
 use std::collections::HashMap;
 
-use isrlab_scenarios::file::{Fault, FaultKind, Node, ScenarioFile};
+use isrlab_scenarios::file::{Cut, Fault, FaultKind, Node, ScenarioFile, SearchKind};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::{Event, Interest, Observer, PartitionIndex, RecordEvent};
@@ -34,7 +34,7 @@ pub(crate) enum Obstacle {
     #[error("the cluster has none")]
     NoNodes,
     #[error("fuzz.kinds lacks {}", .0.name())]
-    MissingKind(FaultKind),
+    MissingKind(SearchKind),
     #[error("fuzz.faults.max is too low")]
     FaultsMax,
     #[error("fuzz.length.max is too short")]
@@ -243,7 +243,11 @@ impl Generator {
 
             let allowed_kinds = self.kinds();
             if !allowed_kinds.contains(&kind) && !allowed_kinds.contains(&basic_kind) {
-                return Err(Obstacle::MissingKind(basic_kind));
+                return Err(Obstacle::MissingKind(SearchKind::Fault(basic_kind)));
+            }
+            let may_isolate = context.cuts.is_empty() || context.cuts.contains(&Cut::All);
+            if kind == FaultKind::Partition && !may_isolate {
+                return Err(Obstacle::MissingKind(SearchKind::Cut(Cut::All)));
             }
             if self
                 .limits

@@ -70,6 +70,8 @@ pub(crate) struct FaultContext<'a> {
     pub length_max_ms: u64,
     /// `fuzz.triggers`: a fault may wait for an event.
     pub has_triggers: bool,
+    /// The only cuts that a network partition may be; empty for any.
+    pub cuts: Vec<Cut>,
 }
 
 /// The partition and the broker that a fault aims at.
@@ -208,6 +210,17 @@ impl FaultContext<'_> {
             }
             BrokerReplacement => fault.crash = random.maybe(2, &[true]),
             ControllerFailover => fault.how = random.maybe(2, &[FailoverCause::Pause]),
+            Partition if !self.cuts.is_empty() => {
+                let cut = random.pick(&self.cuts);
+                let others = spec.brokers.iter().filter(|other| other.id != id);
+                fault.from = vec![Node::Broker(id)];
+                fault.to = match cut {
+                    Cut::All => Vec::new(),
+                    Cut::Brokers => others.map(|other| Node::Broker(other.id)).collect(),
+                    Cut::Controller => vec![Node::Controller],
+                    Cut::Clients => vec![Node::Client(self.client(random)?)],
+                };
+            }
             Partition => {
                 (fault.from, fault.to) = self.sides(id, &replicas, random);
                 fault.both_ways = random.maybe(2, &[false]);

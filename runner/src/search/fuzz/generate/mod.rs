@@ -19,10 +19,13 @@ pub(crate) use classic::{AimedPartitions, Sequence};
 use fault::{FaultContext, weight};
 use isrlab_protocol::Profile;
 use isrlab_protocol::profile::Fix;
-use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, Link, Packets, ScenarioFile};
+use isrlab_scenarios::file::{
+    Cut, Fault, FaultKind, Fuzz, Link, Packets, ScenarioFile, SearchKind,
+};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::spec::ClusterSpec;
+use itertools::Itertools;
 use random::FuzzRandom;
 
 use super::corpus::Parent;
@@ -112,7 +115,8 @@ impl Generator {
     /// Returns the kinds of fault that it can draw.
     pub fn kinds(&self) -> Vec<FaultKind> {
         if !self.limits.kinds.is_empty() {
-            return self.limits.kinds.clone();
+            let kinds = self.limits.kinds.iter().map(|kind| kind.fault_kind());
+            return kinds.unique().collect();
         }
 
         // A random cluster gets the mirror or share group that its faults need.
@@ -246,6 +250,19 @@ impl Generator {
         }
     }
 
+    /// Returns the cuts to which `fuzz.kinds` restricts network partitions; none if it allows any.
+    fn cuts(&self) -> Vec<Cut> {
+        let kinds = &self.limits.kinds;
+        if kinds.contains(&SearchKind::Fault(FaultKind::Partition)) {
+            return Vec::new();
+        }
+        let cuts = kinds.iter().filter_map(|kind| match kind {
+            SearchKind::Cut(cut) => Some(*cut),
+            SearchKind::Fault(_) => None,
+        });
+        cuts.collect()
+    }
+
     fn faults_max(&self) -> usize {
         self.limits.faults_max.unwrap_or(FAULTS_MAX)
     }
@@ -285,6 +302,7 @@ impl Generator {
             has_triggers: self.limits.triggers.unwrap_or(true),
             has_elr_disabled: self.profile.has_elr() && !spec.profile.has_elr(),
             length_max_ms: self.length_max().as_millis().max(1),
+            cuts: self.cuts(),
         }
     }
 
