@@ -6,7 +6,7 @@ inputs:
   sweep:
     description: Arguments of `isrlab sweep --strict`, one command on each line
   worst:
-    description: Arguments of `isrlab worst --strict`, one command on each line
+    description: Arguments of `isrlab worst --strict`, such as --baseline, one command on each line
   check:
     description: Arguments of `isrlab check --strict`, one command on each line
   fuzz:

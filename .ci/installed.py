@@ -23,7 +23,7 @@ COMMANDS = [
     ("completions bash", 0, "complete -F"),
     ("replay kafka-4485", 0, "report.html"),
     ("sweep broker-killed --seeds 2", 0, "report.html"),
-    ("worst mine.toml --seeds 1 --set fuzz.kinds=crash", 0, "a leader crashes"),
+    ("worst mine.toml --seeds 1 --set fuzz.kinds=crash", 0, "a broker crashes"),
     ("trace kafka-4485 --around isr-shrink", 0, "isr-shrink"),
     ("fuzz broker-killed --profile kafka-4.4 --seeds 2 --no-shrink", 0, "report.html"),
     ("shrink removed-replica-elected --out small.toml", 0, "small.toml"),

@@ -13,13 +13,14 @@ pub(crate) struct Row {
 /// The group that is measured without a filter.
 pub(crate) const DEFAULT_GROUP: &str = "typical";
 
-const TYPICAL: [&str; 15] = [
+const TYPICAL: [&str; 16] = [
     "replay kafka-4485",
     "replay kafka-4485 --profile post-4485",
     "replay wide.toml",
     "replay production.toml",
     "fuzz --profile kafka-4.4 --seeds 768 --no-shrink",
     "sweep map.toml",
+    "worst payments.toml",
     "worst zones.toml",
     "worst zones.toml --set brokers=60",
     "trace kafka-4485 --from 0s --to 10s",
@@ -37,7 +38,7 @@ const LONG: [&str; 13] = [
     "replay broker-replaced.toml",
     "replay small-faulty.toml",
     "replay small-faulty.toml --profile kafka-4.4 --rule equal-leo",
-    "worst zones.toml --faults 2",
+    "worst payments.toml --faults 2",
     "fuzz fuzz.toml --seeds 16384 --no-shrink",
     "check cluster --disk-losses 1 --every-order",
     "check cluster --search stale-fetch-offset-fixed",

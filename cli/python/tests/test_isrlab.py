@@ -228,7 +228,12 @@ class Package(unittest.TestCase):
         quiet = {**CLUSTER, "producer": [{"name": "app", "rate": "2/s"}]}
         result = isrlab.worst(quiet, seeds=1, set={"fuzz.kinds": "crash"})
         outages = result.table("worst").set_index("fault")["unavailable_ms_max"]
-        self.assertEqual(outages.idxmax(), "followers-crash")
+        self.assertEqual(outages.idxmax(), "broker-crash")
+
+        slower = {"fuzz.kinds": "crash", "broker.session.timeout.ms": "18s"}
+        changed = isrlab.worst(quiet, seeds=1, set=slower, baseline=result)
+        self.assertFalse(changed)
+        self.assertEqual(changed.data["baseline"]["worse"][0]["fault"], "broker-crash")
 
     def test_a_longer_session_makes_the_outage_longer(self):
         result = isrlab.sweep(

@@ -132,6 +132,21 @@ for (const [subject, args, selector] of [
   });
 }
 
+test("the report of worst hides no part of its table or its verdict", async ({ report, open }) => {
+  const pairs = ["--faults", "2", "--set", "fuzz.kinds=crash,disk-loss", "--seeds", "1"];
+  const url = report(["worst", "broker-killed", ...pairs]);
+  await expectLayout(await open(url, PHONE_DARK), PHONE_DARK);
+  const page = await open(url, DESKTOP);
+  await expect(page.locator("#ranking tbody tr")).not.toHaveCount(0);
+  for (const box of await page.locator(".scroll, .checks").all()) {
+    const hidden = await box.evaluate((own) => [
+      own.scrollWidth - own.clientWidth,
+      own.scrollHeight - own.clientHeight,
+    ]);
+    expect(hidden).toEqual([0, 0]);
+  }
+});
+
 test("a check links from its table to the counterexample", async ({ report, open }) => {
   const url = report(["check", "replication", "--replicas", "2", "--profile", "truncate-to-hw"]);
   let page;

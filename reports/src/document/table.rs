@@ -12,6 +12,8 @@ pub struct Table {
     pub(crate) caption: String,
     /// The heading above all columns of numbers, such as the key whose values they are; may be empty.
     pub(crate) numbers_heading: String,
+    /// Whether the last column explains its row. If it has no room in the terminal, it moves below each row.
+    pub(crate) has_notes: bool,
     /// The columns from left to right. All have the same number of cells.
     pub(crate) columns: Vec<Column>,
 }

@@ -4,12 +4,12 @@
 
 use std::borrow::Cow;
 
-use itertools::Itertools;
+use itertools::{Itertools, chain};
 use textwrap::core::display_width;
 use textwrap::{Options, WordSplitter};
 
 use super::table::Column;
-use super::{Block, Document, Entry, Item, Section, Table};
+use super::{Block, Document, Entry, Item, Section, Table, TableCell};
 use crate::explanation::Label;
 use crate::wait::Account;
 
@@ -17,6 +17,8 @@ use crate::wait::Account;
 pub const WIDTH: usize = 100;
 /// A wide table is split rather than wrapped into columns narrower than this.
 const WRAPPED_WIDTH_MIN: usize = 20;
+/// A column of notes moves below the rows rather than let columns become narrower than this.
+const NOTES_WIDTH_MIN: usize = 32;
 /// The space between two columns of a table.
 const GAP: &str = "  ";
 /// A column becomes wider than its cells if its header would otherwise need more lines than this.
@@ -194,24 +196,12 @@ fn item_text(item: &Item) -> String {
 /// Long headers and cells are wrapped. If that is not enough, the columns are split into several
 /// tables that repeat the names of the rows.
 fn table(table: &Table) -> String {
-    let layout = |width_max| {
-        table
-            .columns
-            .iter()
-            .map(|column| WrappedColumn::new(column, width_max))
-            .collect_vec()
+    let is_cramped = || wrapped_columns(&table.columns).1 < NOTES_WIDTH_MIN;
+    let (columns, notes) = match table.columns.split_last() {
+        Some((notes, others)) if table.has_notes && is_cramped() => (others, &notes.cells[..]),
+        _ => (&table.columns[..], &[][..]),
     };
-
-    // Find the highest limit on a column's width with which the table fits. Only the widest columns are then wrapped.
-    let unwrapped = layout(WIDTH);
-    let widths = |width_max: usize| {
-        let columns = unwrapped.iter().zip(&table.columns);
-        columns.map(move |(wrapped, column)| wrapped.width.min(width_max.max(longest_word(column))))
-    };
-    let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
-        .rfind(|&width_max| fits(widths(width_max)))
-        .unwrap_or(WRAPPED_WIDTH_MIN);
-    let columns = layout(width_max);
+    let (columns, _) = wrapped_columns(columns);
 
     // Each part is a table of its own, and repeats the columns that name the rows. A grid can have several.
     let names = columns.iter().take_while(|column| !column.is_number);
@@ -232,8 +222,30 @@ fn table(table: &Table) -> String {
     }
     let texts = parts
         .iter()
-        .map(|part| heading(&table.numbers_heading, part) + &side_by_side(part));
+        .zip(chain!([notes], std::iter::repeat(&[][..])))
+        .map(|(part, notes)| heading(&table.numbers_heading, part) + &side_by_side(part, notes));
     texts.collect_vec().join("\n")
+}
+
+/// Wraps columns so that they fit into [`WIDTH`], if that is possible. Also returns the limit on their widths.
+fn wrapped_columns(columns: &[Column]) -> (Vec<WrappedColumn>, usize) {
+    let layout = |width_max| {
+        columns
+            .iter()
+            .map(|column| WrappedColumn::new(column, width_max))
+            .collect_vec()
+    };
+
+    // Find the highest limit on a column's width with which the table fits. Only the widest columns are then wrapped.
+    let unwrapped = layout(WIDTH);
+    let widths = |width_max: usize| {
+        let columns = unwrapped.iter().zip(columns);
+        columns.map(move |(wrapped, column)| wrapped.width.min(width_max.max(longest_word(column))))
+    };
+    let width_max = (WRAPPED_WIDTH_MIN..=WIDTH)
+        .rfind(|&width_max| fits(widths(width_max)))
+        .unwrap_or(WRAPPED_WIDTH_MIN);
+    (layout(width_max), width_max)
 }
 
 /// Returns the line with a `title` above the first column of numbers; nothing if the title is empty.
@@ -333,8 +345,8 @@ impl WrappedColumn {
     }
 }
 
-/// Joins columns into a table. Each row is as high as its highest cell.
-fn side_by_side(columns: &[&WrappedColumn]) -> String {
+/// Joins columns into a table. Each row is as high as its highest cell, and its note follows it.
+fn side_by_side(columns: &[&WrappedColumn], notes: &[TableCell]) -> String {
     let mut out = String::new();
     for row in 0..columns[0].rows.len() {
         let height = columns
@@ -346,6 +358,13 @@ fn side_by_side(columns: &[&WrappedColumn]) -> String {
                 .iter()
                 .map(|column| column.padded_line(row, line, height));
             out += &format!("{}\n", padded.join(GAP).trim_end());
+        }
+        // The header and its rule have none.
+        let note = row
+            .checked_sub(HEADER_ROW + 2)
+            .and_then(|row| notes.get(row));
+        if let Some(note) = note.filter(|note| !note.text.is_empty()) {
+            out += &wrap(&format!("why  {}", note.text), 4, 9);
         }
     }
     out

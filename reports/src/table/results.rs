@@ -144,7 +144,7 @@ impl FormulaRow {
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "checks")]
 pub(crate) struct CheckRow<'a> {
-    /// The subject: `self-check`, `guarantee`, `invariant`, `expectation`, `allowed-loss`, `start`, `completion`,
+    /// The subject: `self-check`, `guarantee`, `invariant`, `expectation`, `allowed-loss`, `baseline`, `start`, `completion`,
     /// `fault`, `part`, `settling`, `setting`, `difference`, `not-simulated`, `premise`, `uncovered-harm`, `harm` or `probe`.
     #[schemars(with = "String")]
     kind: CheckKind,

@@ -170,7 +170,7 @@ pub struct FaultComparison {
     pub combination: usize,
     /// The columns in which one target is clearly worse; empty if no target is.
     pub worse: Vec<Regression>,
-    /// Whether some target is clearly better in some column.
+    /// Whether its targets together are clearly better in some column.
     pub is_better: bool,
 }
 

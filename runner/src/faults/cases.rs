@@ -217,11 +217,11 @@ impl Cases {
         targets
     }
 
-    /// Returns the pairs that aim at one partition. Adds those of their faults to `singles` that hit several replicas.
+    /// Returns the pairs that aim at one partition. Adds their faults of all followers to `singles`.
     fn pairs(&self, aim: &Aim<'_>, singles: &mut Vec<Step>) -> Vec<Case> {
         let mut steps_after = |earlier: Option<&Step>| {
             let steps = self.steps(self.targets_after(earlier, aim));
-            for step in steps.iter().filter(|step| step.role.is_plural()) {
+            for step in steps.iter().filter(|step| step.role == Role::Followers) {
                 if !singles.contains(step) {
                     singles.push(step.clone());
                 }

@@ -19,7 +19,7 @@ const FAILOVER_TIME: SimDuration = SimDuration::from_secs(10);
 /// A load is near its highest above this share of it.
 const NEAR_SHARE: f64 = 0.9;
 /// A load above this share equals the highest, apart from rounding.
-const EQUAL_SHARE: f64 = 0.999;
+const EQUAL_SHARE: f64 = 0.999_999;
 /// The most starts. Each adds a run for each target.
 const STARTS_MAX: usize = 12;
 

@@ -126,7 +126,7 @@ impl Role {
             Role::Follower => ("follower", "a follower"),
             Role::NextLeader => ("next-leader", "the next leader"),
             Role::Followers => ("followers", "all followers"),
-            Role::OtherReplicas => ("other-replicas", "all replicas but one follower"),
+            Role::OtherReplicas => ("other-replicas", "the other replicas"),
             Role::Replicas => ("replicas", "all replicas"),
             Role::Rack => ("rack", "a rack"),
             Role::Controller => ("controller", "the active controller"),
@@ -156,10 +156,11 @@ impl Role {
         }
     }
 
-    /// Returns the role under which one half of a pair is tried alone.
+    /// Returns the role of the single fault with which this half of a pair is compared. It has as many nodes.
     pub(super) fn alone(self) -> Role {
         match self {
             Role::Leader | Role::Follower | Role::NextLeader => Role::Broker,
+            Role::OtherReplicas => Role::Followers,
             Role::OtherRack => Role::Rack,
             other => other,
         }

@@ -63,6 +63,13 @@ fn is_worse(new: &Check, old: &Check) -> bool {
         return (new.records, new.partitions) > (old.records, old.partitions);
     }
     if new.result != Observed::Held {
+        // The margins of `a && b` can be those of `b`, but a report quotes the value of `a`.
+        if let Some((new, old)) = new.measurement.as_ref().zip(old.measurement.as_ref())
+            && (&new.quantity, &new.limits) == (&old.quantity, &old.limits)
+            && !(new.is_lower_bound || old.is_lower_bound)
+        {
+            return new.distance() > old.distance();
+        }
         // An infinite value has no margin, and is the furthest of all.
         return !old.margins.is_empty() && (new.margins.is_empty() || new.margins > old.margins);
     }

@@ -659,3 +659,18 @@ fn no_table_has_a_name_that_a_spreadsheet_would_run() {
         assert!(cell.parse::<f64>().is_ok(), "{cell}");
     }
 }
+
+#[test]
+fn the_worst_faults_have_the_stored_form() {
+    let few = "worst mine.toml --seeds 1 --set producer.app.rate=3/s --set fuzz.length.max=20s --set fuzz.kinds=";
+    let pairs = "--faults 2 --profile kafka-3.9 --profile kafka-4.4 --set fuzz.targets=broker";
+    let slower = "--baseline main --set broker.session.timeout.ms=18s";
+    assert_stored(
+        "worst.txt",
+        &[
+            (&format!("{few}crash,shutdown --out main"), 0),
+            (&format!("{few}crash,pause {slower} --no-files"), 1),
+            (&format!("{few}shutdown,disk-loss {pairs} --no-files"), 1),
+        ],
+    );
+}

@@ -1,4 +1,4 @@
-//! What users stored with isrlab 0.1.0 still opens. The browser tests open its link.
+//! What users stored with isrlab 0.1.0, and a folder of `worst` of 0.2.0, still opens. The browser tests open its link.
 
 use std::fs;
 
@@ -67,6 +67,26 @@ fn each_folder_repeats() {
             );
         }
     }
+}
+
+#[test]
+fn a_folder_of_worst_repeats_and_is_a_baseline() {
+    let lab = stored();
+    // Its faults have other names now.
+    let got = lab
+        .run_line("isrlab replay worst --no-files --format json")
+        .code(1)
+        .json();
+    assert_eq!(got["repetition"]["version"], "0.2.0");
+
+    let options = "--seeds 1 --set fuzz.kinds=crash --set broker.session.timeout.ms=18s --no-files --format json";
+    let got = lab
+        .run_line(&format!(
+            "isrlab worst mine.toml --baseline worst {options}"
+        ))
+        .code(1)
+        .json();
+    assert_eq!(got["baseline"]["worse"][0]["fault"], "broker-crash");
 }
 
 #[test]

@@ -8,3 +8,5 @@ mod sweep;
 mod sweep_differences;
 mod sweep_output;
 mod worst;
+mod worst_baseline;
+mod worst_properties;

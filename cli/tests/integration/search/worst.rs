@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value;
+
 use crate::common::*;
 
 const CLUSTER: &str = r#"title = "Orders"
@@ -32,6 +34,24 @@ fn lab_with(tables: &str) -> Lab {
     lab
 }
 
+fn cases() -> Lab {
+    Lab::with_files_of("cli/tests/inputs/worst")
+}
+
+/// Runs a command, and returns the rows of its table.
+fn ranking_of(lab: &Lab, line: &str, code: i32) -> Vec<Value> {
+    let results = lab
+        .run_line(&format!("{line} --format json"))
+        .code(code)
+        .json();
+    results["ranking"].as_array().unwrap().clone()
+}
+
+fn distinct(rows: &[Row], fault: &str, column: &str) -> Vec<String> {
+    let own = rows.iter().filter(|row| row["fault"] == fault);
+    Vec::from_iter(BTreeSet::from_iter(own.map(|row| row[column].clone())))
+}
+
 fn outage_s(row: &Row) -> f64 {
     row["unavailable_ms_max"].parse::<f64>().unwrap() / 1_000.0
 }
@@ -44,36 +64,36 @@ fn row_of<'a>(rows: &'a [Row], fault: &str) -> &'a Row {
 #[test]
 fn faults_that_leave_the_leader_in_office_block_writes_until_they_end() {
     let lab = lab_with("");
-    lab.run_line(WORST)
-        .code(0)
-        .out_has("To watch the worst: isrlab play");
+    lab.run_line(WORST).code(0);
     let rows = lab.rows("w/worst.csv");
-    for fault in ["leader-cut-from-brokers", "leader-cut-from-clients"] {
+    for fault in ["broker-cut-from-brokers", "broker-cut-from-clients"] {
         assert!(outage_s(row_of(&rows, fault)) > 19.0, "{fault}");
     }
-    assert!(outage_s(row_of(&rows, "leader-crash")) < 15.0);
+    assert!(outage_s(row_of(&rows, "broker-crash")) < 15.0);
     assert!(lab.read("w/ranking.svg").contains("<svg"));
 }
 
 #[test]
 fn a_saved_scenario_repeats_its_run() {
     let lab = lab_with("");
-    lab.run_line(&format!("{WORST} --set fuzz.kinds=crash,pause"))
-        .code(0);
-    let rows = lab.rows("w/worst.csv");
-    let names = lab.names("w");
-    let saved: Vec<_> = names
-        .iter()
-        .filter_map(|name| name.strip_suffix(".toml"))
-        .collect();
-    assert!(saved.len() > 1, "{names:?}");
+    let rows = ranking_of(&lab, &format!("{WORST} --set fuzz.kinds=crash,pause"), 0);
+    assert!(rows.len() > 1);
 
-    for fault in saved {
-        lab.run_line(&format!("isrlab replay w/{fault}.toml --out r --force"))
+    for row in rows {
+        let file = row["file"].as_str().unwrap();
+        lab.run_line(&format!("isrlab replay w/{file} --out r --force"))
             .code(0);
-        let repeated = &lab.rows("r/summary.csv")[0];
+        let run = ["cell", "seed"].map(|key| row[key].to_string());
+        let runs = lab.rows("w/worst.csv");
+        let original = runs
+            .iter()
+            .find(|own| [&own["cell"], &own["seed"]] == run.each_ref());
         for metric in ["unavailable_ms_max", "records_acked", "isr_shrinks"] {
-            assert_eq!(repeated[metric], row_of(&rows, fault)[metric], "{fault}");
+            assert_eq!(
+                lab.rows("r/summary.csv")[0][metric],
+                original.unwrap()[metric],
+                "{file}"
+            );
         }
     }
 }
@@ -93,12 +113,24 @@ fn the_folder_is_repeated_without_its_inputs() {
 fn pairs_show_which_known_loss_each_version_has() {
     let lab = lab_with("");
     let pairs = "--faults 2 --set fuzz.kinds=shutdown,disk-loss --set topic.orders.partitions=3";
-    lab.run_line(&format!(
-        "isrlab worst c.toml {pairs} --profile kafka-3.9 --profile kafka-4.1 --out w"
-    ))
-    .code(1)
-    .out_has("KIP-966")
-    .out_has("new-disk-clears-elr");
+    let line =
+        format!("isrlab worst c.toml {pairs} --profile kafka-3.9 --profile kafka-4.1 --out w");
+    let rows = ranking_of(&lab, &line, 1);
+    for (profile, bug) in [
+        ("kafka-3.9", "KIP-966"),
+        ("kafka-4.1", "new-disk-clears-elr"),
+    ] {
+        let shows = |row: &Value| {
+            row["profile"] == profile
+                && row["why"] == bug
+                && row["records_lost"].as_f64() > Some(0.0)
+        };
+        assert!(rows.iter().any(shows), "{bug}");
+    }
+    let answers = rows
+        .iter()
+        .map(|row| (row["fault"].to_string(), row["profile"].to_string()));
+    assert_eq!(BTreeSet::from_iter(answers).len(), rows.len());
     assert!(lab.read("w/pairs.svg").contains("<svg"));
 
     let mut seeds = BTreeMap::new();
@@ -121,95 +153,190 @@ fn pairs_show_which_known_loss_each_version_has() {
 
 #[test]
 #[ignore = "slow: .ci/run"]
-fn a_row_names_the_fault_of_a_loss_that_its_first_fault_does_not_cause() {
-    let lab = Lab::new();
-    lab.run_line("isrlab init").code(0);
-    let pairs = "--faults 2 --set fuzz.kinds=shutdown,disk-loss --out w";
-    let profiles = "--profile kafka-3.9 --profile kafka-4.1";
-    lab.run_line(&format!("isrlab worst mine.toml {pairs} {profiles}"))
-        .code(1);
-
-    // The row begins with the pair whose second fault comes at the end. That loses records only under 3.9.
-    let page = lab.read("w/report.html");
-    let why = "kafka-3.9: KIP-966; kafka-4.1: new-disk-clears-elr, when all followers shut down, then the leader loses its disk";
-    assert!(page.contains(why), "{page}");
-}
-
-fn ranking_of(lab: &Lab, options: &str) -> Vec<serde_json::Value> {
-    let got = lab.run_line(&format!("{WORST} {options} --format json"));
-    let json: serde_json::Value = serde_json::from_str(&got.out).unwrap();
-    json["ranking"].as_array().unwrap().clone()
-}
-
-#[test]
-fn the_broker_and_the_rack_that_lead_most_records_are_tried() {
-    let lab = Lab::new();
-    let replicas = "replicas = [[1, 2, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]]";
-    let cluster = CLUSTER.replace("replication.factor = 3", replicas);
-    lab.write("c.toml", format!("racks = ['a', 'b', 'c']\n{cluster}"));
-    lab.run_line(&format!("{WORST} --set fuzz.kinds=pause"))
-        .code(0);
-    let rows = lab.rows("w/worst.csv");
-    assert_eq!(row_of(&rows, "leader-pause")["targets"], "broker 3");
-    assert_eq!(row_of(&rows, "rack-pause")["targets"], "rack c");
-}
-
-#[test]
-fn the_rows_are_in_order_and_hide_no_harm() {
-    let lab = lab_with("delivery.timeout.ms = 5000\nrequest.timeout.ms = 4000\n");
-    let rows = ranking_of(&lab, "");
-    assert!(rows.iter().any(|row| row["is_rest"] == true));
-    let value = |row: &serde_json::Value, metric: &str| row["runs"][0][metric].as_f64().unwrap();
-    assert!(
-        rows.iter()
-            .rev()
-            .map(|row| value(row, "records_failed"))
-            .is_sorted()
-    );
-
-    for run in lab.rows("w/worst.csv") {
-        let shows = |row: &serde_json::Value| {
-            let has = |metric| value(row, metric) + 1.0 > run[metric].parse::<f64>().unwrap();
-            row["faults"]
-                .as_array()
-                .unwrap()
-                .contains(&run["fault"].as_str().into())
-                && has("records_failed")
-                && has("unavailable_ms_max")
-        };
-        assert!(rows.iter().any(shows), "{run:?}");
+fn no_target_time_or_partition_is_missed() {
+    for (arguments, fault, targets) in [
+        ("successor.toml", "broker-shutdown", &["broker 4"][..]),
+        ("early-fault.toml", "broker-crash", &["broker 1"]),
+        (
+            "pinned-producer.toml",
+            "broker-crash",
+            &["broker 5", "broker 6"],
+        ),
+        (
+            "pinned-consumer.toml",
+            "broker-crash",
+            &["broker 6", "broker 7"],
+        ),
+        ("hidden-row.toml", "rack-crash", &["rack c"]),
+        (
+            "pair.toml --faults 2",
+            "leader-shutdown+next-leader-shutdown",
+            &["broker 3;broker 4"],
+        ),
+    ] {
+        let rows = ranking_of(&cases(), &format!("isrlab worst {arguments} --no-files"), 1);
+        let failed = rows.iter().find(|row| row["has_failed"] == true).unwrap();
+        assert_eq!(failed["fault"], fault, "{arguments}");
+        assert!(
+            targets.contains(&failed["targets"].as_str().unwrap()),
+            "{failed}"
+        );
     }
 }
 
 #[test]
-fn the_top_row_is_the_one_to_watch() {
-    let lab = lab_with("acks = 1\n");
-    let options = "--set fuzz.kinds=pause,crash";
-    let rows = ranking_of(&lab, options);
-    assert_eq!(rows[0]["is_promised"], false);
-    let top = rows.iter().find(|row| row["is_promised"] == true).unwrap();
-    lab.run_line(&format!("{WORST} {options}"))
-        .out_has(top["runs"][0]["file"].as_str().unwrap());
+fn a_healthy_cluster_passes_a_limit_below_the_length_of_its_faults() {
+    let gate = "isrlab worst all-followers.toml --seeds 1 --no-files";
+    cases().run_line(gate).code(0);
+    cases()
+        .run_line(&format!("{gate} --set topic.orders.replication.factor=2"))
+        .code(1);
 }
 
 #[test]
-fn a_fault_that_mainly_stalls_readers_gets_a_row() {
-    let lab =
-        lab_with("request.timeout.ms = 2000\n[[consumer]]\nname = 'reader'\ntopic = 'orders'\n");
+fn each_target_gets_the_same_runs_at_each_start() {
+    let lab = lab_with(
+        "arrivals = { kind = 'ramp', from = 1, to = 4, over = '12s' }\npartition = 0\n\
+         [[fault]]\nname = 'own'\nkind = 'crash'\nbroker = 1\nat = '7s'\n",
+    );
+    lab.write("c.toml", lab.read("c.toml").replace("rate = \"2/s\"", ""));
+    let size = "--set brokers=6 --set topic.orders.partitions=6 --set fuzz.targets=broker";
+    lab.run_line(&format!(
+        "isrlab worst c.toml --out w --set fuzz.kinds=shutdown {size}"
+    ))
+    .code(0);
+
+    // Only the partition that the producer names has clients.
+    let rows = lab.rows("w/worst.csv");
+    assert_eq!(
+        distinct(&rows, "broker-shutdown", "targets"),
+        ["broker 1", "broker 2", "broker 3"]
+    );
+    assert_eq!(rows.len(), 3 * 7);
+    let starts = distinct(&rows, "broker-shutdown", "start_ms");
+    assert_eq!(starts, ["12000.000000", "20000.000000", "7000.000000"]);
+}
+
+#[test]
+fn a_broker_is_tried_with_and_without_the_controller() {
+    let lab = lab_with("");
+    let options =
+        "--set fuzz.kinds=crash --set fuzz.targets=broker --set controller.voters=[1,2,3]";
+    lab.run_line(&format!("isrlab worst c.toml --out w {options}"))
+        .code(0);
+    let outages = Vec::from_iter(lab.rows("w/worst.csv").iter().map(outage_s));
+    assert!(
+        outages.iter().any(|&outage| outage < 10.0) && outages.iter().any(|&outage| outage > 11.5)
+    );
+}
+
+#[test]
+fn the_limit_chooses_the_column_the_order_and_the_reason() {
+    let lab = cases();
+    let rows = ranking_of(&lab, "isrlab worst why.toml --seeds 1 --no-files", 1);
+    assert_eq!(rows[0]["wait"]["partition"], "logins-0");
+
+    let limit = "of = 'topic logins', holds = 'unavailable_ms_max <= 8s'";
+    lab.write(
+        "why.toml",
+        lab.read("why.toml")
+            .replace("holds = \"records_failed == 0\"", limit),
+    );
+    let rows = ranking_of(&lab, "isrlab worst why.toml --seeds 1 --no-files", 1);
+    let of_logins = |row: &Value| row["unavailable_ms_max of topic logins"].as_f64().unwrap();
+    assert!(rows.iter().rev().map(of_logins).is_sorted());
+    assert!(of_logins(&rows[0]) < rows[0]["unavailable_ms_max"].as_f64().unwrap());
+    assert_eq!(rows[0]["wait"]["partition"], "logins-0");
+}
+
+#[test]
+fn a_lower_limit_shows_the_lowest_value() {
+    let lab = lab_with(
+        "delivery.timeout.ms = 4000\nrequest.timeout.ms = 2000\n[[expect]]\nthat = 'enough'\nholds = 'records_acked >= 10'\n",
+    );
     let rows = ranking_of(
         &lab,
-        "--set fuzz.length.max=40s --set min.insync.replicas=1",
+        &format!("{WORST} --set fuzz.kinds=crash --set fuzz.targets=broker"),
+        0,
     );
-    let row = rows
-        .iter()
-        .find(|row| row["faults"][0] == "leader-cut-from-controller")
-        .unwrap();
-    assert_eq!(row["is_rest"], false);
+    let acked = lab
+        .rows("w/worst.csv")
+        .into_iter()
+        .map(|row| row["records_acked"].parse::<u32>().unwrap());
+    assert_eq!(
+        rows[0]["records_acked"].as_f64(),
+        acked.min().map(f64::from)
+    );
+}
+
+#[test]
+fn the_row_of_an_isolated_rack_names_the_producer_in_it() {
+    let line = "isrlab worst limit.toml --seeds 1 --set fuzz.kinds=isolation --set fuzz.targets=rack --no-files";
+    let [row] = &ranking_of(&cases(), line, 1)[..] else {
+        panic!("one fault has one row");
+    };
+    assert_eq!(row["targets"], "rack b");
     assert!(
-        row["runs"][0]["why"]
+        row["why"]
             .as_str()
             .unwrap()
-            .ends_with("readers wait longest")
+            .contains("the producer pay runs in rack b")
+    );
+}
+
+#[test]
+#[ignore = "slow: .ci/run"]
+fn a_failed_limit_quotes_the_maximum_of_all_combinations() {
+    let options = "--set fuzz.kinds=crash,pause --set fuzz.length.max=40s --set broker.heartbeat.interval.ms=1s";
+    let line = format!(
+        "isrlab worst limit.toml {options} --vary broker.session.timeout.ms=4s,9s --no-files --format json"
+    );
+    let results = cases().run_line(&line).code(1).json();
+    let outages = results["ranking"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|row| row["unavailable_ms_max"].as_f64().unwrap());
+    assert!(outages.clone().all(|outage| outage > 40_000.0));
+    let got = format!("got     {:.2} s", outages.fold(0.0, f64::max) / 1e3);
+    assert!(results["text"].as_str().unwrap().contains(&got));
+}
+
+#[test]
+fn a_run_that_is_not_simulated_makes_a_test_incomplete() {
+    let lab = Lab::new();
+    lab.write("c.toml", format!("racks = ['a', 'b', 'c']\n{CLUSTER}"));
+    let test = format!("{WORST} --set fuzz.kinds=crash --strict");
+    lab.run_line(&test).code(3);
+    lab.run_line(&format!("{test} --allow not-simulated.controller-loss"))
+        .code(0);
+    lab.run_line(&format!("{test} --set fuzz.targets=broker"))
+        .code(0);
+}
+
+#[test]
+fn a_target_that_the_cluster_lacks_is_refused() {
+    lab_with("")
+        .run_line(&format!("{WORST} --set fuzz.targets=rack,broker"))
+        .code(2)
+        .err_has("fuzz.targets has rack");
+}
+
+#[test]
+fn the_fuzzer_draws_only_the_selected_cut() {
+    let lab = lab_with("[[expect]]\nthat = 'no outage'\nholds = 'unavailable_ms_max == 0'\n");
+    let search =
+        "isrlab fuzz c.toml --set fuzz.kinds=cut-from-clients --seeds 8 --no-shrink --out f";
+    lab.run_line(search).code(1);
+    let names = lab.names("f");
+    let saved = lab.read(&format!(
+        "f/{}",
+        names.iter().find(|name| name.ends_with(".toml")).unwrap()
+    ));
+    let cuts = saved.matches("[[fault]]").count();
+    assert!(
+        cuts > 0 && cuts == saved.matches("to = [\"app\"]").count(),
+        "{saved}"
     );
 }
 
@@ -226,17 +353,16 @@ fn advice_says_that_it_is_about_one_fault() {
 fn more_unclean_shutdowns_than_kafka_survives_fail_nothing() {
     let lab = lab_with("[[expect]]\nthat = 'all is kept'\nholds = 'records_lost == 0'\n");
     let pairs = "--faults 2 --set fuzz.kinds=crash,disk-loss --set fixed=all";
-    lab.run_line(&format!("{WORST} {pairs}"))
-        .code(0)
-        .out_has("Losses that Kafka does not promise to prevent");
+    let options = "--allow not-simulated.controller-loss";
+    let rows = ranking_of(&lab, &format!("{WORST} {pairs} {options}"), 0);
+    let row = rows
+        .iter()
+        .find(|row| row["records_lost"].as_f64() > Some(0.0))
+        .unwrap();
+    assert_eq!(row["is_loss_unpromised"], true);
 
-    let names = lab.names("w");
-    let loses = |name: &&String| name.starts_with("followers-crash+leader-disk-loss");
-    let saved = format!("w/{}", names.iter().find(loses).expect("it has a row"));
-    assert!(lab.read(&saved).contains("allow = [\"disk-loss\"]"));
-    // Both followers are most of this cluster, so the row has a `*`.
-    let options = "--strict --no-files --allow not-simulated.controller-loss";
-    lab.run_line(&format!("isrlab replay {saved} {options}"))
+    let saved = format!("w/{}", row["file"].as_str().unwrap());
+    lab.run_line(&format!("isrlab replay {saved} --strict --no-files"))
         .code(0)
         .out_has("acknowledged records were lost");
 }
@@ -270,18 +396,6 @@ fn a_test_fails_if_one_lost_disk_has_the_only_copy() {
 }
 
 #[test]
-fn more_equal_brokers_add_no_case() {
-    let lab = lab_with("");
-    let cases = |brokers: u32| {
-        let size = format!("--set brokers={brokers} --set topic.orders.partitions={brokers}");
-        lab.run_line(&format!("{WORST} --set fuzz.kinds=crash {size}"))
-            .code(0);
-        lab.rows("w/worst.csv").len()
-    };
-    assert_eq!(cases(30), cases(3));
-}
-
-#[test]
 fn the_one_topic_with_two_replicas_is_found() {
     let lab = lab_with(
         "[[topic]]\nname = 'audit'\nreplicas = [2, 3]\n\
@@ -292,21 +406,6 @@ fn the_one_topic_with_two_replicas_is_found() {
     let rows = lab.rows("w/worst.csv");
     let blocks = |row: &Row| row["targets"] == "broker 3" && outage_s(row) > 19.0;
     assert!(rows.iter().any(blocks), "{rows:?}");
-    assert!(lab.read("w/ranking.svg").contains("audit-0: "));
-}
-
-#[test]
-fn profiles_are_compared_on_the_same_brokers_and_with_their_readers() {
-    let lab = lab_with(
-        "[[topic]]\nname = 'audit'\nreplicas = [2, 3]\n\
-         [[producer]]\nname = 'auditor'\ntopic = 'audit'\nrate = '2/s'\n\
-         [[consumer]]\nname = 'reader'\ntopic = 'orders'\n",
-    );
-    let profiles = "--profile kafka-4.3 --profile kafka-4.4";
-    let got = lab.run_line(&format!("{WORST} --set fuzz.kinds=pause {profiles}"));
-    // Both versions have the same reasons, so no row names a profile.
-    assert!(!got.out.contains("kafka-4.3:"), "{}", got.shown());
-    got.code(0).out_has("readers");
 }
 
 #[test]
@@ -342,7 +441,7 @@ fn too_many_pairs_are_refused() {
 fn a_limit_fails_only_for_the_kinds_that_break_it() {
     let lab = lab_with("[[expect]]\nthat = 'writes resume'\nholds = 'unavailable_ms_max < 15s'\n");
     let gate = format!("{WORST} --set min.insync.replicas=1 --junit j.xml");
-    lab.run_line(&format!("{gate} --set fuzz.kinds=partition"))
+    lab.run_line(&format!("{gate} --set fuzz.kinds=cut-from-brokers"))
         .code(1)
         .out_has("fuzz.kinds");
     assert!(lab.read("j.xml").contains("<failure"));
@@ -354,17 +453,18 @@ fn a_limit_fails_only_for_the_kinds_that_break_it() {
 
 #[test]
 fn the_best_value_of_a_setting_comes_first() {
-    let lab = lab_with("");
+    let lab = lab_with("[[expect]]\nthat = 'writes resume'\nholds = 'unavailable_ms_max < 16s'\n");
     let crashes = "--set fuzz.kinds=crash --set min.insync.replicas=1";
-    let got = lab.run_line(&format!(
-        "{WORST} {crashes} --vary broker.session.timeout.ms=12s,4s"
-    ));
-    let row = |value: &str| {
-        let mut lines = got.out.lines();
-        let row = lines.position(|line| line.trim_start().replace(' ', "").starts_with(value));
-        row.unwrap_or_else(|| panic!("{}", got.shown()))
-    };
-    assert!(row("4s") < row("12s"), "{}", got.shown());
+    let rows = ranking_of(
+        &lab,
+        &format!("{WORST} {crashes} --vary broker.session.timeout.ms=30s,12s,4s"),
+        1,
+    );
+    let order = Vec::from_iter(rows.iter().map(|row| row["settings"][0].as_str().unwrap()));
+    assert_eq!(
+        order,
+        ["4s", "12s", "30s"].map(|value| format!("broker.session.timeout.ms={value}"))
+    );
 }
 
 #[test]

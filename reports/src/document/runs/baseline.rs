@@ -53,7 +53,7 @@ pub(super) fn changed(plan: &Plan, baseline: &Baseline) -> Vec<String> {
     );
     let rest = match changes.len() {
         0 => Some(format!(
-            "No setting differs from those in {}.",
+            "No simulated setting differs from those in {}.",
             baseline.folder
         )),
         ..=NAMED_MAX => None,
@@ -110,15 +110,12 @@ pub(super) fn section(plan: &Plan, ranking: &Ranking) -> Section {
             wording::measured(ranking.columns[own.column].metric.into(), value)
         })
     };
-    table.number("baseline", |(_, own)| highest(own, own.pairs.from.max()));
-    table.number("now", |(_, own)| highest(own, own.pairs.to.max()));
-    table.number("runs worse", |(_, own)| {
-        format!(
-            "{} of {}",
-            own.pairs.agreeing(),
-            own.pairs.difference.count()
-        )
-        .into()
+    table.number("worst in baseline", |(_, own)| {
+        highest(own, own.pairs.from.max())
+    });
+    table.number("worst now", |(_, own)| highest(own, own.pairs.to.max()));
+    table.number("mean rise", |(_, own)| {
+        highest(own, own.pairs.difference.mean())
     });
 
     let by_fault = ranking
@@ -194,7 +191,7 @@ pub(super) fn json(plan: &Plan, baseline: &Baseline, ranking: &Ranking) -> Value
             "baseline": own.pairs.from.max(),
             "now": own.pairs.to.max(),
             "runs": own.pairs.difference.count(),
-            "runs_worse": own.pairs.agreeing(),
+            "mean_rise": own.pairs.difference.mean(),
             "file": ranking.files.get(&own.worst),
         })
     });

@@ -142,11 +142,7 @@ fn marked(mut text: String, tallies: &[Tally]) -> TableCell {
     }
     let has_failed = tallies.iter().any(Tally::has_failed);
     TableCell {
-        mark: Some(if has_failed {
-            Mark::Failed
-        } else {
-            Mark::Unmarked
-        }),
+        mark: has_failed.then_some(Mark::Failed),
         ..text.into()
     }
 }
@@ -201,6 +197,7 @@ fn table(results: &PlanResults, ranking: &Ranking) -> Block {
     table.text("why", |row| {
         per_profile(plan, row, |tally| ranking::why(plan, ranking, &tally.worst))
     });
+    table.table.has_notes = true;
     table.build()
 }
 
@@ -434,7 +431,7 @@ fn entry(
     if let Some(run) = ranking.run_of(total).filter(|_| !total.fault.is_empty()) {
         let combination = ranking::combination(plan, run.cell);
         let mut when = joined(&combination, ": ", &ranking::run_clause(plan, run));
-        let failed = failed_faults(ranking, total);
+        let failed = failed_faults(plan, ranking, total);
         if failed.len() > 1 {
             let verb = if total.check.kind.is_users() {
                 "break this limit"
@@ -453,12 +450,13 @@ fn entry(
     entry
 }
 
-/// Returns the faults with which a run failed the check of a total.
-fn failed_faults(ranking: &Ranking, total: &CheckTotal) -> BTreeSet<FaultId> {
-    let failed = ranking
-        .tallies
-        .iter()
-        .filter(|(_, tally)| tally.has_failed_like(&total.check));
+/// Returns the faults with which a run failed the check of a total, in the combination of that total.
+fn failed_faults(plan: &Plan, ranking: &Ranking, total: &CheckTotal) -> BTreeSet<FaultId> {
+    let own = total.cell.map(|cell| plan.combination_of(cell));
+    let tallies = ranking.tallies.iter();
+    let failed = tallies.filter(|((_, combination), tally)| {
+        Some(*combination) == own && tally.has_failed_like(&total.check)
+    });
     failed.map(|(&(fault, _), _)| fault).collect()
 }
 
@@ -482,7 +480,7 @@ fn advice_on_kinds(plan: &Plan, ranking: &Ranking, total: &CheckTotal) -> Option
         return None;
     }
 
-    let failed = failed_faults(ranking, total)
+    let failed = failed_faults(plan, ranking, total)
         .into_iter()
         .filter(|fault| fault.second.is_none());
     let failed: BTreeSet<Kind> = failed.map(|fault| fault.first.1).collect();

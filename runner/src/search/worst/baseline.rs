@@ -23,8 +23,10 @@ struct Target {
     /// The index of its case.
     index: usize,
     runs: u64,
-    /// One for each compared column, whether or not it is worse.
+    /// One for each compared column that shows harm, whether or not it is worse.
     columns: Vec<Regression>,
+    /// The index of a column, with its value in the baseline and now, for each run.
+    values: Vec<(usize, f64, f64)>,
 }
 
 /// The state of the comparison.
@@ -91,6 +93,7 @@ impl Ranking {
         });
         let runs = runs.collect_vec();
 
+        let mut values = Vec::new();
         let compared = self.columns.iter().positions(|column| column.is_harm());
         let columns = compared.filter_map(|column| {
             let mut pairs = Pairs::default();
@@ -103,17 +106,22 @@ impl Ranking {
                     worst = Some(new.id());
                 }
                 pairs.add(from.value, to.value);
+                values.push((column, from.value, to.value));
             }
+            // A value that the table calls no harm is no regression.
+            let worst = worst.filter(|id| self.runs[id].harms.contains(&column))?;
             Some(Regression {
                 column,
                 pairs,
-                worst: worst?,
+                worst,
             })
         });
+        let columns = columns.collect();
         Target {
             index,
             runs: runs.len() as u64,
-            columns: columns.collect(),
+            columns,
+            values,
         }
     }
 
@@ -128,12 +136,10 @@ impl Ranking {
         let metric = |own: &Regression| self.columns[own.column].metric;
         let direction =
             |own: &Regression| own.pairs.estimate(metric(own).into(), contrast).direction;
-        let all = || targets.iter().flat_map(|target| &target.columns);
+        let values = || targets.iter().flat_map(|target| &target.values);
         let is_new_loss = |own: &Regression| {
-            let mut same = all().filter(|other| other.column == own.column);
             metric(own) == MetricId::RecordsLost
-                && own.pairs.to.max() > Some(0.0)
-                && same.all(|other| other.pairs.from.max() == Some(0.0))
+                && values().all(|&(column, from, _)| column != own.column || from == 0.0)
         };
         // The share of the harm that is new; `None` unless it looks worse.
         let rise = |own: &Regression| {
@@ -166,21 +172,12 @@ impl Ranking {
         let next = rises.reduce(|one, other| if other.1 > one.1 { other } else { one });
 
         // All targets together have enough runs to show an improvement.
-        let is_better = all()
-            .into_group_map_by(|own| own.column)
-            .into_values()
-            .any(|same| {
-                let mut means = Pairs::default();
-                for own in &same {
-                    means.add(
-                        own.pairs.from.mean().unwrap_or(0.0),
-                        own.pairs.to.mean().unwrap_or(0.0),
-                    );
-                }
-                same.iter().any(|own| direction(own) == Direction::Lower)
-                    || means.estimate(metric(same[0]).into(), contrast).direction
-                        == Direction::Lower
-            });
+        let mut pooled: BTreeMap<usize, Pairs> = BTreeMap::new();
+        values().for_each(|&(column, from, to)| pooled.entry(column).or_default().add(from, to));
+        let is_better = pooled.into_iter().any(|(column, pairs)| {
+            let difference = pairs.estimate(self.columns[column].metric.into(), contrast);
+            difference.direction == Direction::Lower
+        });
         let undecided = next.filter(|_| worse.is_none()).map(|(target, _)| target);
         let comparison = FaultComparison {
             fault,
@@ -267,8 +264,11 @@ impl Ranking {
             .runs
             .values()
             .filter(|run| plan.is_in_baseline(run.cell));
+        // Chance decides which guarantees a bug of Kafka violates.
+        let is_bug = cause.is_some_and(|cause| cause.is_known_bug());
+        let is_same = |other: &Failure| *other == failure || (is_bug && other.1 == *cause);
         runs.any(|run| {
-            plan.combination_of(run.cell) == combination && run.failures.contains(&failure)
+            plan.combination_of(run.cell) == combination && run.failures.iter().any(is_same)
         })
     }
 }

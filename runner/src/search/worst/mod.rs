@@ -7,6 +7,7 @@
 mod baseline;
 mod rows;
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -297,7 +298,12 @@ fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), R
                 let worst = quoted
                     .entry((combination, index))
                     .or_insert_with(|| total.clone());
-                if excess(&total.check, &ranking.columns) > excess(&worst.check, &ranking.columns) {
+                let by_excess = excess(&total.check, &ranking.columns)
+                    .partial_cmp(&excess(&worst.check, &ranking.columns));
+                // Of equal failures, the table shows the one with the most other harm.
+                let runs = ranking.run_of(worst).zip(ranking.run_of(total));
+                let by_rank = runs.map(|(old, new)| old.by_rank(new));
+                if (by_excess, by_rank) > (Some(Ordering::Equal), Some(Ordering::Equal)) {
                     worst.clone_from(total);
                 }
             }
