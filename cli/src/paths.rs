@@ -128,9 +128,13 @@ pub(crate) fn check_output(output: &Path) -> Result<(), RunError> {
 /// Returns the resolved folder of `--baseline`. It must not show an error either, even if clap rejects the arguments.
 fn baselines() -> impl Iterator<Item = PathBuf> {
     let paths = raw_values("--baseline").into_iter();
-    paths
-        .filter(|path| path.is_dir())
-        .map(|path| resolve(&path))
+    // The user may name a file of that folder by mistake.
+    paths.filter_map(|path| match resolve(&path) {
+        folder if folder.is_dir() => Some(folder),
+        file => {
+            Some(file.parent()?.to_owned()).filter(|parent| parent.join("manifest.json").is_file())
+        }
+    })
 }
 
 /// Whether `path` is the folder of `--baseline`.

@@ -19,7 +19,7 @@ use itertools::chain;
 use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::output::Error;
 use crate::scenario::print_notes_for;
-use crate::{examples, interrupt};
+use crate::{examples, interrupt, paths};
 
 #[derive(Debug, Args)]
 #[command(
@@ -63,6 +63,11 @@ pub(crate) fn worst(args: &WorstArgs) -> Result<ExitCode, Error> {
 /// Does the runs, on this machine or on Dask, and reports their ranking.
 pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &plan.axes, &options.output);
+    paths::add_inputs(
+        plan.baseline()
+            .map(|baseline| PathBuf::from(&baseline.folder))
+            .into_iter(),
+    )?;
     worst::check(plan, interrupt::control())?;
     if let Some(advice) = heavy_load(plan) {
         options.output.note(&format!("note: {advice}"));

@@ -56,14 +56,14 @@ pub(crate) fn value(column: &Column, reading: Reading) -> String {
     )
 }
 
-/// Lists the values of a tally that are limited or above 0, such as `longest outage 42.55 s, records lost 10`.
+/// Lists the values of a tally that are not 0, such as `outage 42.55 s, 10 lost`.
 pub(crate) fn harm(ranking: &Ranking, tally: &Tally) -> String {
     let values = ranking.columns.iter().zip(&tally.values);
     let mut shown = values.filter_map(|(column, reading)| {
         let reading = reading.filter(|reading| reading.value != 0.0 || column.shows_lowest)?;
         let value = value(column, reading);
         Some(match (column.metric, &column.subject) {
-            (MetricId::UnavailableMsMax, None) => value,
+            (MetricId::UnavailableMsMax, None) => format!("outage {value}"),
             (MetricId::ConsumerGapMsMax, None) => format!("readers {value}"),
             (MetricId::RecordsFailed, None) => format!("{value} failed"),
             (MetricId::RecordsLost, None) => format!("{value} lost"),

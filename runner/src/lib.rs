@@ -26,8 +26,8 @@ pub use execution::plan::{
     Baseline, Cell, FaultDimension, Find, Mode, Plan, RestoredPlan, Seeds, options, quoted,
 };
 pub use execution::ranking::{
-    Column, FaultComparison, MainViolation, RankedRun, Ranking, Reading, Reason, Regression, RunId,
-    Tally,
+    Column, Failure, FaultComparison, MainViolation, RankedRun, Ranking, Reading, Reason,
+    Regression, RunId, Tally,
 };
 pub use execution::repeat::Repeat;
 pub use execution::results::{CellResult, FormulaResult, PlanResults, Stop};

@@ -28,7 +28,12 @@ const DARK_FRACTION: f64 = 0.55;
 /// Returns the most records that a run of a tally lost; `None` without a loss.
 fn loss(ranking: &Ranking, tally: &Tally) -> Option<Reading> {
     let lost = tally.values[ranking.column_of(MetricId::RecordsLost)?];
-    lost.filter(|lost| lost.value > 0.0)
+    // A larger loss that Kafka allows must not hide one that fails.
+    let lost = lost.filter(|lost| lost.value > 0.0)?;
+    Some(Reading {
+        is_unpromised: lost.is_unpromised && !tally.has_failed_loss(),
+        ..lost
+    })
 }
 
 /// Returns the name in the legend, and the colour, of a loss.

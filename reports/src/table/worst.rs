@@ -28,7 +28,7 @@ pub(crate) struct WorstRow {
     not_simulated: String,
 }
 
-/// One row compares a run of `worst.csv` with the same run in the baseline.
+/// One row compares a run with the baseline's.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "baseline")]
 pub(crate) struct BaselineRow {
@@ -36,7 +36,9 @@ pub(crate) struct BaselineRow {
     fault: String,
     /// As in `worst.csv`.
     targets: String,
-    /// A column of `worst.csv`.
+    /// As in `worst.csv`.
+    start_ms: MillisCell,
+    /// A harm of the cluster or of one topic.
     metric: String,
     /// Its value on each side.
     baseline: f64,
@@ -56,19 +58,17 @@ pub fn write_baseline(folder: &mut Folder, plan: &Plan, ranking: &Ranking) -> Re
     let mut file = CsvFile::with_header(folder, identity, &table, RowScope::Run)?;
     for [old, new] in ranking.with_baseline(plan) {
         let identity = identity.fields(Some(new.cell), Some(new.seed));
-        for (index, column) in ranking.columns.iter().enumerate() {
-            let Some((from, to)) = old.values[index]
-                .zip(new.values[index])
-                .filter(|_| column.is_harm())
-            else {
+        for (index, column) in ranking.compared.iter().enumerate() {
+            let Some([baseline, now]) = new.compared_with(old, index) else {
                 continue;
             };
             let row = BaselineRow {
                 fault: new.fault.name(),
                 targets: plan.case(new.cell).targets().join(";"),
+                start_ms: MillisCell(plan.case(new.cell).start.as_nanos()),
                 metric: column.name(),
-                baseline: from.value,
-                now: to.value,
+                baseline,
+                now,
             };
             file.push((&identity, row))?;
         }

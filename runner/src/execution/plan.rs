@@ -185,6 +185,8 @@ pub struct Cell {
     pub policy: Policy,
     /// Whether a run is repeated with a longer load while the cluster is still recovering.
     pub(crate) lasts_until_recovery: bool,
+    /// Whether a run keeps the harm of each topic.
+    pub(crate) measures_topics: bool,
     /// The condition of `--where`, which each run evaluates.
     pub(crate) condition: Option<RunCondition>,
 }
@@ -204,6 +206,7 @@ impl Cell {
                 ..Policy::default()
             },
             lasts_until_recovery: false,
+            measures_topics: false,
             condition: None,
             scenario,
             spec,

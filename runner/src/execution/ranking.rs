@@ -7,12 +7,13 @@ mod run;
 
 use std::collections::BTreeMap;
 
+use isrlab_protocol::properties::Property;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::wait::Wait;
 
 pub use self::column::{Column, Reading};
-pub(crate) use self::run::{Failure, excess};
-pub use self::run::{MainViolation, RankedRun};
+pub(crate) use self::run::excess;
+pub use self::run::{Failure, MainViolation, RankedRun};
 use crate::execution::estimates::Pairs;
 use crate::faults::FaultId;
 use crate::{Check, CheckTotal, Plan, RunRecord};
@@ -25,10 +26,14 @@ pub type RunId = (usize, u64);
 pub struct Ranking {
     /// Those that the user limits come first.
     pub columns: Vec<Column>,
+    /// The columns that a baseline compares; none without one.
+    pub compared: Vec<Column>,
     /// All runs, including those of a baseline.
     pub runs: BTreeMap<RunId, RankedRun>,
     /// The runs of each fault in each combination.
     pub tallies: BTreeMap<(FaultId, usize), Tally>,
+    /// The same in the baseline.
+    pub(crate) baseline_tallies: BTreeMap<(FaultId, usize), Tally>,
     /// The rows of the table: a fault with a tally for each profile that has it, the worst first. With varied keys, a
     /// row has one tally of all faults of a combination, and the best comes first.
     pub rows: Vec<Vec<Tally>>,
@@ -42,30 +47,34 @@ pub struct Ranking {
     pub files: BTreeMap<RunId, String>,
     /// The result of `--baseline` for each fault and combination that both sides have.
     pub comparisons: Vec<FaultComparison>,
+    /// For each check that a fault fails, and in no run of the baseline: its combination, the check, and the fault.
+    pub newly_failed: Vec<(usize, Failure, FaultId)>,
     /// The faults and targets that only the baseline has, and those that only the plan has. They are not compared.
     pub unmatched: [Vec<(FaultId, Vec<String>)>; 2],
 }
 
 impl Ranking {
     pub(crate) fn new(plan: &Plan) -> Self {
+        let columns = Column::all(plan);
         Ranking {
-            columns: Column::all(plan),
+            compared: Column::compared(plan, &columns),
+            columns,
             ..Ranking::default()
         }
     }
 
     /// Adds a judged run.
     pub(crate) fn add(&mut self, plan: &Plan, record: &RunRecord) {
-        let run = RankedRun::of(record, plan, &self.columns);
-        if !plan.is_in_baseline(run.cell) {
-            let tally = Tally::of(&run);
-            let entry = self
-                .tallies
-                .entry((run.fault, plan.combination_of(run.cell)));
-            entry
-                .and_modify(|own| own.add(&tally, &self.columns))
-                .or_insert(tally);
-        }
+        let run = RankedRun::of(record, plan, &self.columns, &self.compared);
+        let tallies = match plan.is_in_baseline(run.cell) {
+            true => &mut self.baseline_tallies,
+            false => &mut self.tallies,
+        };
+        let tally = Tally::of(&run);
+        let entry = tallies.entry((run.fault, plan.combination_of(run.cell)));
+        entry
+            .and_modify(|own| own.add(&tally, &self.columns))
+            .or_insert(tally);
         self.runs.insert(run.id(), run);
     }
 
@@ -144,6 +153,13 @@ impl Tally {
         !self.failures.is_empty()
     }
 
+    /// Whether a run has a loss that fails the command.
+    pub fn has_failed_loss(&self) -> bool {
+        self.failures
+            .iter()
+            .any(|(id, _)| *id == Property::CommittedIsKept.into())
+    }
+
     /// Whether a run failed this check, with the same cause.
     pub fn has_failed_like(&self, check: &Check) -> bool {
         self.failures.contains(&(check.id.clone(), check.cause))
@@ -174,10 +190,10 @@ pub struct FaultComparison {
     pub is_better: bool,
 }
 
-/// A column in which one target of a fault is clearly worse than in the baseline.
+/// A column in which one target and start of a fault is clearly worse than in the baseline.
 #[derive(Clone, Debug)]
 pub struct Regression {
-    /// The index of the column.
+    /// The index of the [compared](Ranking::compared) column.
     pub column: usize,
     /// The values in the baseline and now.
     pub pairs: Pairs,

@@ -210,22 +210,68 @@ pub struct SubjectValue {
 }
 
 impl SubjectValue {
+    /// The harms that a baseline compares for each topic, so that the harm of one topic hides none of another.
+    pub(crate) const OF_TOPICS: [MetricId; 3] = [
+        MetricId::RecordsLost,
+        MetricId::RecordsFailed,
+        MetricId::UnavailableMsMax,
+    ];
+
+    /// Returns the subject and the records of each topic that only the application's producers write to.
+    pub(crate) fn topics(spec: &ClusterSpec) -> impl Iterator<Item = (String, Subset)> {
+        let copies = spec
+            .lag
+            .mirrors
+            .iter()
+            .flat_map(|mirror| &mirror.partitions);
+        let targets: BTreeSet<_> = copies.map(|&(_, (topic, _))| topic).collect();
+        let written = spec
+            .application_producers()
+            .iter()
+            .map(|producer| producer.topic);
+        written
+            .sorted()
+            .dedup()
+            .filter(move |topic| !targets.contains(topic))
+            .map(|index| {
+                let (topic, first) = (&spec.topics[index], spec.partition_index((index, 0)).0);
+                let partitions = first..first + topic.partitions.len() as u32;
+                (
+                    format!("topic {}", topic.name),
+                    Subset::Topic { index, partitions },
+                )
+            })
+    }
+
     fn all(cell: &Cell, summary: &RunSummary) -> Vec<Self> {
         let mut values = Vec::new();
         if !matches!(cell.policy.source, Source::FaultTable(_)) {
             return values;
         }
-        for expectation in cell.scenario.expectations() {
-            let Some((subject, subset)) = expectation.subject().zip(expectation.subset()) else {
-                continue;
-            };
+        let mut add = |subject: &str, subset: &Subset, metrics: Vec<MetricId>| {
             let own = summary.select(subset);
-            values.extend(expectation.metrics().iter().map(|metric| SubjectValue {
-                metric: metric.id,
+            values.extend(metrics.into_iter().map(|id| SubjectValue {
+                metric: id,
                 subject: subject.to_owned(),
-                value: metric.value(&own),
-                is_lower_bound: metric.has_open_wait(&own),
+                value: id.metric().value(&own),
+                is_lower_bound: id.metric().has_open_wait(&own),
             }));
+        };
+        for expectation in cell.scenario.expectations() {
+            if let Some((subject, subset)) = expectation.subject().zip(expectation.subset()) {
+                add(
+                    subject,
+                    subset,
+                    expectation
+                        .metrics()
+                        .iter()
+                        .map(|metric| metric.id)
+                        .collect(),
+                );
+            }
+        }
+        for (subject, subset) in Self::topics(&cell.spec).filter(|_| cell.measures_topics) {
+            add(&subject, &subset, Self::OF_TOPICS.to_vec());
         }
         values
     }
@@ -256,7 +302,7 @@ pub struct RunRecord {
     /// The results of each formula for the lag, in the order of the reports. Empty in a search, and for a real run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub formulas: Vec<FormulaRecord>,
-    /// In `isrlab worst`: the value of each metric that an expectation limits for a topic or a producer.
+    /// In `isrlab worst`: the values for topics and producers that an expectation limits, or that a baseline compares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subjects: Vec<SubjectValue>,
     /// The checks of the run's properties, invariants, expectations, faults and harms.

@@ -332,8 +332,8 @@ impl Cases {
             .collect()
     }
 
-    /// Returns the written topic whose leaders wait longest for their next record, and about how long.
-    pub fn slowest_topic(&self) -> Option<(&str, SimDuration)> {
+    /// Returns each topic with a producer, and about how long its leaders wait for their next record.
+    pub fn record_gaps(&self) -> impl Iterator<Item = (&str, SimDuration)> {
         let spec = &self.spec;
         let producers = spec.application_producers().iter();
         let running = producers.filter(|producer| producer.arrivals.start() < spec.end_of_load());
@@ -349,8 +349,7 @@ impl Cases {
             (producer.topic, interval.min(spec.duration) * leaders as u64)
         });
         let of_busiest = gaps.sorted().unique_by(|&(topic, _)| topic);
-        let (topic, gap) = of_busiest.max_by_key(|&(_, gap)| gap)?;
-        Some((&spec.topics[topic].name, gap))
+        of_busiest.map(|(topic, gap)| (spec.topics[topic].name.as_str(), gap))
     }
 
     /// Returns the names of the topics that nothing writes to.
@@ -370,9 +369,12 @@ impl Cases {
         SECOND_LENGTH.min(self.length)
     }
 
-    /// Returns the scenario of a case whose first fault has this `length`, with time for the cluster to recover.
-    pub(crate) fn file(&self, case: &Case, length: SimDuration) -> ScenarioFile {
+    /// Returns the scenario of a case, with time for the cluster to recover. It has the lengths of faults and the
+    /// definition of an outage that the cases `like` have.
+    pub(crate) fn file(&self, case: &Case, like: &Cases) -> ScenarioFile {
         let mut file = self.template.clone();
+        file.outage_threshold = like.template.outage_threshold;
+        let length = like.length;
         let second = case.second.as_ref();
         let second =
             second.map(|(step, _, delay)| (step, case.start + *delay, SECOND_LENGTH.min(length)));

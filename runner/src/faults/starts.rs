@@ -20,6 +20,8 @@ const FAILOVER_TIME: SimDuration = SimDuration::from_secs(10);
 const NEAR_SHARE: f64 = 0.9;
 /// A load above this share equals the highest, apart from rounding.
 const EQUAL_SHARE: f64 = 0.999_999;
+/// The number of ways to measure the load at a start.
+const LOADS: usize = 4;
 /// The most starts. Each adds a run for each target.
 const STARTS_MAX: usize = 12;
 
@@ -56,7 +58,7 @@ impl Starts {
 
         // Each list has one load at each of `times`. A burst needs the shortest window, to begin with the fault.
         let windows = [FAILOVER_TIME.min(length), step, length];
-        let mut totals = windows.map(|_| vec![0.0; times.len()]);
+        let mut totals = [(); LOADS].map(|()| vec![0.0; times.len()]);
         let mut loads = Vec::new();
         for clones in
             producers.chunk_by(|one, next| one.arrivals == next.arrivals && one.topic == next.topic)
@@ -138,12 +140,13 @@ fn warm_up(
     Some(begin..*times.iter().find(has_written)?)
 }
 
-/// Returns the records that a producer gets in each of the `windows` from each of `times`.
+/// Returns the records that a producer gets in each of the `windows` from each of `times`. The last list has those of the
+/// shortest window before or after each time, whichever are fewer: a fault in the middle of a burst meets open requests.
 fn loads_of(
     producer: &ProducerSpec,
     times: &[SimDuration],
     windows: [SimDuration; 3],
-) -> [Vec<f64>; 3] {
+) -> [Vec<f64>; LOADS] {
     let usual = producer.records_per_arrival;
     let mut sums = vec![0.0];
     if let Arrivals::Recorded { arrivals } = &producer.arrivals {
@@ -158,12 +161,13 @@ fn loads_of(
             _ => count * f64::from(usual),
         }
     };
-    windows.map(|window| {
-        times
-            .iter()
-            .map(|&at| until(at + window) - until(at))
-            .collect()
-    })
+    let in_window = |window: SimDuration| move |&at: &SimDuration| until(at + window) - until(at);
+    let [usual, step, whole] = windows;
+    let around =
+        |at: &SimDuration| in_window(step)(at).min(until(*at) - until(*at - step.min(*at)));
+    let [first, second, third] =
+        [usual, step, whole].map(|window| times.iter().map(in_window(window)).collect());
+    [first, second, third, times.iter().map(around).collect()]
 }
 
 /// Marks the loads that reach this `share` of the highest; none if all are 0.

@@ -208,7 +208,7 @@ facts! {
     TablesIdentical, Expectation, "the tables are identical to the original ones";
     // `isrlab worst --baseline`.
     NoMoreHarm, Baseline, "no fault does more harm than in the baseline";
-    KeepsDurability, Baseline, "no setting protects records less than in the baseline";
+    KeepsDurability, Baseline, "no setting gives up durability";
     // `isrlab fuzz`.
     RunsCutShort, Premise, "runs that were cut short";
     ScenarioRefused, Premise, "a scenario could not be simulated";

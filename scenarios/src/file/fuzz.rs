@@ -139,6 +139,7 @@ impl JsonSchema for SearchKind {
         json_schema!({
             "anyOf": [{ "enum": Cut::VARIANTS }, generator.subschema_for::<FaultKind>()],
             "x-choices": Cut::VARIANTS,
+            "x-common": ["crash", "shutdown", "pause", "power-loss", "disk-loss", "slow-disk", "partition", "isolation", "cut-from-brokers", "cut-from-controller", "cut-from-clients"],
         })
     }
 }

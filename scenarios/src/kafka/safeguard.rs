@@ -87,12 +87,7 @@ impl Safeguard {
     /// Returns each setting that protects records less in the `new` cluster than in the `old` one, with the topic or
     /// client that has it. Their order and their number may differ.
     pub fn given_up(old: &ClusterSpec, new: &ClusterSpec) -> Vec<(Self, String)> {
-        let (mut old_parts, new_parts) = (parts(old), parts(new));
-        let (kept, added): (Vec<_>, Vec<_>) = new_parts
-            .into_iter()
-            .map(|(name, part)| (old_parts.remove(&name), name, part))
-            .partition(|(old_part, ..)| old_part.is_some());
-
+        let [old_parts, new_parts] = [old, new].map(parts);
         let mut weaker = Vec::new();
         for safeguard in Self::ALL {
             // Each part has the brokers' values too. It is not to blame for those.
@@ -100,13 +95,22 @@ impl Safeguard {
                 weaker.push((safeguard, "the brokers".to_owned()));
                 continue;
             }
-            for (old_part, name, part) in kept.iter().chain(&added) {
-                // A new name can be that of any part of its kind that has gone.
+            for (name, part) in &new_parts {
+                // A new part must be as safe as one of its kind that has gone, or else as the weakest.
                 let kind = name.split(' ').next().unwrap_or_default();
-                let renamed = old_parts.iter().filter(|(name, _)| name.starts_with(kind));
-                let earlier: Vec<_> = match old_part {
+                let is_of_kind = |(name, _): &(&String, &ClusterSpec)| name.starts_with(kind);
+                let gone = old_parts
+                    .iter()
+                    .filter(is_of_kind)
+                    .filter(|(name, _)| !new_parts.contains_key(*name));
+                let earlier: Vec<_> = match old_parts.get(name) {
                     Some(same) => vec![same],
-                    None => renamed.map(|(_, part)| part).collect(),
+                    None if gone.clone().next().is_some() => gone.map(|(_, part)| part).collect(),
+                    None => old_parts
+                        .iter()
+                        .filter(is_of_kind)
+                        .map(|(_, part)| part)
+                        .collect(),
                 };
                 if !earlier.is_empty() && !earlier.iter().any(|old| safeguard.is_kept(old, part)) {
                     weaker.push((safeguard, name.clone()));
@@ -116,8 +120,8 @@ impl Safeguard {
         weaker
     }
 
-    /// Returns the names of its keys.
-    pub fn keys(self) -> &'static str {
+    /// Returns its name in a sentence, which is usually its key.
+    pub fn label(self) -> &'static str {
         match self {
             Self::Acks => "acks",
             Self::MinIsr => "min.insync.replicas",
@@ -125,7 +129,7 @@ impl Safeguard {
             Self::Replicas => "replication.factor",
             Self::EligibleLeaders => "eligible.leader.replicas.version",
             Self::Idempotence => "enable.idempotence",
-            Self::Order => "max.in.flight.requests.per.connection",
+            Self::Order => "the order of retried records",
             Self::RecordSize => "max.message.bytes or max.request.size",
             Self::Retention => "retention",
             Self::OffsetReset => "auto.offset.reset",

@@ -10,7 +10,7 @@ use super::Scenario;
 use super::keys::{SECTIONS, SETTINGS, SettingValue, display_key, tables, text_of};
 use crate::kafka::defaults::broker_defaults;
 
-/// The top-level keys that change no run of `isrlab worst`. A profile stands for `compare`.
+/// The top-level keys that describe no cluster and no load. A profile stands for `compare`.
 const NEUTRAL: [&str; 10] = [
     "title",
     "summary",
@@ -69,6 +69,7 @@ impl Scenario {
         // The name of a table is a part of each of its keys.
         for section in SECTIONS.into_iter().filter(|section| *section != SETTINGS) {
             for (name, table) in tables(&mut file, section) {
+                values.insert(format!("{section}.{name}"), unplaced("present".into()));
                 for (key, value) in table
                     .iter()
                     .filter(|(key, _)| !["name", "id"].contains(&key.as_str()))

@@ -218,6 +218,16 @@ fn each_target_gets_the_same_runs_at_each_start() {
 }
 
 #[test]
+fn a_fault_begins_with_a_burst_and_also_within_it() {
+    let lab = lab_with("arrivals = { kind = 'on-off', rate = '4/s', on = '4s', off = '8s' }\n");
+    lab.write("c.toml", lab.read("c.toml").replace("rate = \"2/s\"", ""));
+    lab.run_line("isrlab worst c.toml --out w --set fuzz.kinds=shutdown")
+        .code(0);
+    let starts = distinct(&lab.rows("w/worst.csv"), "broker-shutdown", "start_ms");
+    assert_eq!(starts, ["12000.000000", "13000.000000", "20000.000000"]);
+}
+
+#[test]
 fn a_broker_is_tried_with_and_without_the_controller() {
     let lab = lab_with("");
     let options =

@@ -31,11 +31,11 @@ fn compare(lab: &Lab, options: &str, code: i32) -> Value {
 }
 
 #[test]
-fn a_longer_outage_on_one_broker_fails_and_has_its_numbers_in_the_table() {
+fn a_longer_outage_of_one_topic_fails_and_has_its_numbers_in_the_table() {
     let lab = lab();
     assert_eq!(compare(&lab, "", 0)["baseline"]["changes"], json!([]));
 
-    // Only broker 1 has no replica of `logs`, whose outages last as long as the fault.
+    // The outages of `logs` last as long as the fault, and must not hide those of `orders`.
     let got = compare(&lab, "--set broker.session.timeout.ms=18s", 1);
     let change = &got["baseline"]["changes"][0];
     assert_eq!(
@@ -47,13 +47,15 @@ fn a_longer_outage_on_one_broker_fails_and_has_its_numbers_in_the_table() {
         ["broker.session.timeout.ms", "9000", "18000"]
     );
     let worse = &got["baseline"]["worse"][0];
-    assert_eq!(
-        [&worse["targets"], &worse["metric"]],
-        ["broker 1", "unavailable_ms_max"]
-    );
+    assert_eq!(worse["metric"], "unavailable_ms_max of topic orders");
 
     let mut rows = lab.rows("now/baseline.csv");
-    rows.retain(|row| worse["targets"] == *row["targets"] && worse["metric"] == *row["metric"]);
+    rows.retain(|row| {
+        ["targets", "metric"]
+            .iter()
+            .all(|key| worse[key] == *row[*key])
+    });
+    rows.retain(|row| worse["start_ms"].as_f64() == row["start_ms"].parse().ok());
     assert_eq!(worse["runs"], rows.len());
     for side in ["baseline", "now"] {
         let highest = rows
@@ -75,7 +77,7 @@ fn a_longer_outage_on_one_broker_fails_and_has_its_numbers_in_the_table() {
 #[test]
 fn a_change_that_gives_up_durability_fails_but_another_order_of_tables_does_not() {
     let lab = lab();
-    let name = "no setting protects records less than in the baseline";
+    let name = "no setting gives up durability";
     let got = compare(&lab, "--set topic.orders.min.insync.replicas=1", 1);
     assert_eq!(
         total(&got, name)["check"]["evidence"],
@@ -123,6 +125,73 @@ fn only_a_check_that_the_baseline_passes_fails() {
     compare(&lab, "", 1);
 }
 
+/// Compares two scenarios, each of which is the cluster with some replacements.
+fn change(old: &[(&str, &str)], new: &[(&str, &str)], code: i32) -> Value {
+    let lab = Lab::new();
+    let write = |edits: &[(&str, &str)]| {
+        lab.write(
+            "c.toml",
+            edits.iter().fold(CLUSTER.to_owned(), |text, (from, to)| {
+                text.replace(from, to)
+            }),
+        );
+    };
+    write(old);
+    lab.run_line("isrlab worst c.toml --seeds 2 --out main");
+    write(&[old, new].concat());
+    compare(&lab, "", code)
+}
+
+#[test]
+fn less_harm_another_rate_or_a_new_consumer_is_no_regression() {
+    let shutdown = ("\"crash\"", "\"shutdown\"");
+    change(&[shutdown], &[("[3, 2]", "[3, 2, 1]")], 0);
+    change(&[], &[("\"2/s\"", "\"3/s\"")], 0);
+    let got = change(
+        &[],
+        &[(
+            "brokers = 3",
+            "brokers = 3\nconsumer = [{ name = 'c', topic = 'orders' }]",
+        )],
+        0,
+    );
+    assert_eq!(got["baseline"]["changes"][0]["key"], "consumer.c");
+}
+
+#[test]
+fn a_new_unsafe_producer_gives_up_durability() {
+    change(
+        &[],
+        &[(
+            "producer = [",
+            "producer = [{ name = 'new', topic = 'logs', rate = '2/s', acks = 0 }, ",
+        )],
+        1,
+    );
+}
+
+#[test]
+fn a_limit_that_the_baseline_breaks_with_one_fault_still_applies_to_the_others() {
+    let limit = "brokers = 3\nexpect = [{ that = 'quick', of = 'producer app', holds = 'produce_wait_ms_max < 1s' }]";
+    let old = [
+        ("\"crash\"", "['crash', 'shutdown']"),
+        ("brokers = 3", limit),
+    ];
+    let got = change(
+        &old,
+        &[("name = \"app\",", "name = \"app\", linger.ms = 1200,")],
+        1,
+    );
+    assert_eq!(total(&got, "quick")["outcome"], "failed");
+}
+
+#[test]
+fn a_fault_without_a_common_target_leaves_the_test_incomplete() {
+    let racks = "brokers = 3\nracks = ['a', 'b', 'c']\ncontroller.voters = [1, 2, 3]";
+    let old = [("brokers = 3", racks), ("\"broker\"", "['broker', 'rack']")];
+    change(&old, &[("'a', 'b', 'c'", "'x', 'y', 'z'")], 3);
+}
+
 #[test]
 fn a_fault_of_only_one_side_is_named_and_not_compared() {
     let lab = lab();
@@ -165,6 +234,11 @@ fn nothing_changes_the_folder_of_the_baseline() {
         .code(code);
         assert!(content() == before, "{options}");
     }
+    lab.run_line(&format!(
+        "isrlab worst c.toml --baseline {folder}/plan.json"
+    ))
+    .code(2);
+    assert!(content() == before);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The part of the document of `isrlab worst` that compares it with a baseline.
 
 use isrlab_runner::worst::FaultId;
-use isrlab_runner::{Baseline, FaultComparison, Plan, Ranking, Regression};
+use isrlab_runner::{Baseline, FaultComparison, Plan, PlanResults, Ranking, Regression};
 use isrlab_scenarios::{ChangedKey, SettingValue};
 use itertools::{Itertools, chain};
 use serde_json::{Value, json};
@@ -56,7 +56,7 @@ pub(super) fn changed(plan: &Plan, baseline: &Baseline) -> Vec<String> {
             "No simulated setting differs from those in {}.",
             baseline.folder
         )),
-        ..=NAMED_MAX => None,
+        1..=NAMED_MAX => None,
         all => Some(format!(
             "--format json has {}.",
             counted(all - NAMED_MAX, "further change")
@@ -90,7 +90,8 @@ pub(super) fn worse_faults(ranking: &Ranking) -> usize {
 }
 
 /// Builds the table of the faults that do more harm, and the sentences on the others.
-pub(super) fn section(plan: &Plan, ranking: &Ranking) -> Section {
+pub(super) fn section(results: &PlanResults, ranking: &Ranking) -> Section {
+    let plan = &results.plan;
     let mut table = TableBuilder::new("Faults that do more harm", regressions(ranking));
     table.text("fault", |(fault, _)| TableCell {
         mark: Some(Mark::Failed),
@@ -103,17 +104,24 @@ pub(super) fn section(plan: &Plan, ranking: &Ranking) -> Section {
     });
     table.text("target", |(_, own)| ranking::targets(plan, own.worst.0));
     table.text("metric", |(_, own)| {
-        ranking::title(&ranking.columns[own.column])
+        ranking::title(&ranking.compared[own.column])
     });
     let highest = |own: &Regression, value| {
         TableCell::number(value, |value| {
-            wording::measured(ranking.columns[own.column].metric.into(), value)
+            wording::measured(ranking.compared[own.column].metric.into(), value)
         })
     };
     table.number("worst in baseline", |(_, own)| {
         highest(own, own.pairs.from.max())
     });
-    table.number("worst now", |(_, own)| highest(own, own.pairs.to.max()));
+    table.number("worst now", |(_, own)| {
+        let reading = ranking.runs[&own.worst].compared[own.column];
+        reading
+            .map_or(String::new(), |reading| {
+                ranking::value(&ranking.compared[own.column], reading)
+            })
+            .into()
+    });
     table.number("mean rise", |(_, own)| {
         highest(own, own.pairs.difference.mean())
     });
@@ -135,29 +143,38 @@ pub(super) fn section(plan: &Plan, ranking: &Ranking) -> Section {
     } else {
         ""
     };
-    let mut sentence = plural(
-        same,
-        &format!("{other}fault shows"),
-        &format!("{other}faults show"),
-    ) + " no clear difference";
-    if better > 0 {
-        sentence += &format!(", and {} better", plural(better, "is", "are"));
-    }
+    let faults = |number| plural(number, &format!("{other}fault"), &format!("{other}faults"));
+    let sentence = match (same, better) {
+        _ if !results.is_complete() => String::new(),
+        (0, 0) => String::new(),
+        (0, _) => format!("Better: {}.", faults(better)),
+        (_, 0) => format!("No clear difference: {}.", faults(same)),
+        _ => format!(
+            "No clear difference: {}. Better: {}.",
+            faults(same),
+            count(better)
+        ),
+    };
 
-    let unmatched = ["the baseline has", "this command has"]
+    let unmatched = ["the baseline", "this command"]
         .iter()
         .zip(&ranking.unmatched);
     let unmatched = unmatched
         .filter(|(_, cases)| !cases.is_empty())
         .map(|(side, cases)| {
             // A fault that both sides have lacks only some targets.
-            let names = cases
-                .iter()
-                .map(|(fault, targets)| match by_fault.contains_key(fault) {
+            let names = cases.iter().map(|(fault, targets)| {
+                match by_fault.contains_key(fault)
+                    || ranking
+                        .unmatched
+                        .iter()
+                        .all(|side| side.iter().any(|(other, _)| other == fault))
+                {
                     _ if fault.second.is_some() => "some pairs".to_owned(),
                     true => targets.join("; "),
                     false => fault.name(),
-                });
+                }
+            });
             let names = names.unique().collect_vec();
             let more = names.len().checked_sub(NAMED_MAX).filter(|&more| more > 0);
             let names = chain!(
@@ -165,11 +182,11 @@ pub(super) fn section(plan: &Plan, ranking: &Ranking) -> Section {
                 more.map(|more| format!("{} more", count(more)))
             );
             Block::note(format!(
-                "Not compared, because only {side} them: {}.",
+                "Not compared, and only in {side}: {}.",
                 listed(names)
             ))
         });
-    let blocks = chain!([table.build(), Block::note(sentence + ".")], unmatched);
+    let blocks = chain!([table.build(), Block::note(sentence)], unmatched);
     Section::new("baseline", "Against the baseline", blocks).without_title_in_text()
 }
 
@@ -187,7 +204,8 @@ pub(super) fn json(plan: &Plan, baseline: &Baseline, ranking: &Ranking) -> Value
             "fault": fault.fault.name(),
             "profile": plan.profile(fault.combination).name(),
             "targets": plan.case(own.worst.0).targets().join(";"),
-            "metric": ranking.columns[own.column].name(),
+            "start_ms": plan.case(own.worst.0).start.as_millis(),
+            "metric": ranking.compared[own.column].name(),
             "baseline": own.pairs.from.max(),
             "now": own.pairs.to.max(),
             "runs": own.pairs.difference.count(),

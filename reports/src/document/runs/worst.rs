@@ -46,7 +46,7 @@ pub fn worst(
     ];
     if plan.baseline().is_some() {
         let details = sections.into_iter().map(Section::verbose);
-        sections = chain!([baseline::section(plan, ranking)], details).collect();
+        sections = chain!([baseline::section(results, ranking)], details).collect();
     }
     sections.extend([
         super::further_figures(figures),
@@ -122,7 +122,10 @@ fn scope(plan: &Plan, ranking: &Ranking, cases: &Cases) -> String {
     if !plan.axes.is_empty() {
         text += &format!(", {}", counted(ranking.rows.len(), "combination"));
     }
-    let length = format!(" of {}", human::length(cases.length));
+    let length = match plan.axes.iter().any(|axis| axis.key() == "fuzz.length.max") {
+        true => String::new(),
+        false => format!(" of {}", human::length(cases.length)),
+    };
     let faults = counted_faults(ranking.tallies.keys().map(|&(fault, _)| fault), &length);
     let runs: u64 = ranking.tallies.values().map(|tally| tally.runs).sum();
     text += &format!(", {faults}, {}", counted(runs, "run"));
@@ -346,7 +349,7 @@ fn caveats(results: &PlanResults, ranking: &Ranking, cases: &Cases) -> Vec<Strin
         ));
     }
     sentences.extend(super::replaced_faults(results));
-    if let Some((topic, gap)) = cases.slowest_topic()
+    if let Some((topic, gap)) = cases.record_gaps().max_by_key(|&(_, gap)| gap)
         && gap > cases.length / THIN_LOAD_DIVISOR
     {
         sentences.push(format!(
@@ -441,6 +444,17 @@ fn entry(
             when += &format!("; {} {verb}", counted_faults(failed.into_iter(), ""));
         }
         entry.add(Label::When, when);
+        let failure = (total.check.id.clone(), total.check.cause);
+        let new = ranking
+            .newly_failed
+            .iter()
+            .filter(|(_, new, _)| *new == failure);
+        if let Some((.., fault)) = new.min_by_key(|(.., fault)| *fault != run.fault) {
+            entry.add(
+                Label::When,
+                format!("It does not fail in the baseline when {}.", fault.clause()),
+            );
+        }
         add_repeat(&mut entry, run.id());
     }
     entry.add(

@@ -20,8 +20,8 @@ use crate::{RunError, Source};
 const SEEDS: u64 = 3;
 /// By default, a single fault gets at least this many runs over all its targets.
 const FAULT_RUNS_MIN: usize = 20;
-/// A target that looks worse than in the baseline is repeated until it has at most this many runs.
-pub(crate) const COMPARED_RUNS_MAX: u64 = 64;
+/// A target that looks worse than in the baseline is repeated until it has at most this many runs with one start.
+pub(crate) const COMPARED_RUNS_MAX: usize = 64;
 const SIDES: usize = 2;
 
 /// The faults that replace those of a plan's scenario.
@@ -89,6 +89,9 @@ impl Baseline {
     }
 
     /// Returns the combination with which the `cell` of another `plan` is compared: that of the same profile, or the only one.
+    ///
+    /// # Errors
+    /// If it has several other profiles.
     pub fn combination_for(&self, plan: &Plan, cell: usize) -> Result<usize, RunError> {
         let wanted = plan.profile(cell).name();
         let mut names = self.plan.profiles.iter().map(|profile| profile.name());
@@ -239,7 +242,7 @@ impl Plan {
         let mut case = self.case_among(&cases, number).ok_or_else(missing)?;
         let mut profile = self.profile(number);
         let gate = self.gate.with_scenario(&cases.base);
-        let length = cases.length;
+        let own = cases.clone();
 
         // The baseline gives only its cluster. It has the same times, and is judged in the same way.
         if let Some(baseline) = self.baseline().filter(|_| self.is_in_baseline(number)) {
@@ -249,13 +252,14 @@ impl Plan {
             case = cases.counterpart(&case).ok_or_else(missing)?;
         }
 
-        let scenario = cases.base.with_file(cases.file(&case, length))?;
+        let scenario = cases.base.with_file(cases.file(&case, &own))?;
         let mut cell = Cell::new(number, scenario, profile)?;
         cell.policy = self.policy();
         cell.policy.gate = gate;
         cell.policy.source = Source::FaultTable(case.severity(&cases.spec));
         cell.spec.ends_after_recovery = cases.ends_after_recovery;
         cell.lasts_until_recovery = true;
+        cell.measures_topics = self.baseline().is_some();
         Ok(cell)
     }
 }
@@ -298,7 +302,11 @@ fn check_cases(cases: &Cases, plan: &Plan) -> Result<(), RunError> {
         ));
     }
     // A saved scenario states its seed, and TOML has only signed integers.
-    let seed_max = i64::MAX as u64 - plan.seeds.count.max(COMPARED_RUNS_MAX);
+    let seed_max = i64::MAX as u64
+        - plan
+            .seeds
+            .count
+            .max((COMPARED_RUNS_MAX * cases.starts().len()) as u64);
     if plan.seeds.first > seed_max {
         return refuse(format!(
             "--seed {} is too large for a saved scenario\n  accepted: seeds up to {seed_max}",

@@ -6,7 +6,7 @@ use isrlab_sim::summary::{MetricId, MetricValue};
 use itertools::Itertools;
 
 use crate::faults::template::kept_expectations;
-use crate::{Plan, RunRecord};
+use crate::{Plan, RunRecord, SubjectValue};
 
 /// The harms that rank a run after the user's limits, and that a baseline compares. The most serious comes first.
 pub(super) const HARMS: [MetricId; 4] = [
@@ -36,7 +36,7 @@ pub struct Reading {
     pub value: f64,
     /// Whether a wait never ended, so that the true value is higher.
     pub is_lower_bound: bool,
-    /// Whether it counts records whose loss Kafka does not promise to prevent, and that fails nothing.
+    /// Whether it counts records whose loss Kafka does not promise to prevent.
     pub is_unpromised: bool,
 }
 
@@ -71,6 +71,23 @@ impl Column {
         for metric in [outage, gap, failed, lost] {
             if metric != gap || has_consumers {
                 Column::find_or_add(&mut columns, metric, None);
+            }
+        }
+        columns
+    }
+
+    /// Returns the columns that a baseline compares: the harms among those `shown`, and those of each of several topics.
+    pub(super) fn compared(plan: &Plan, shown: &[Column]) -> Vec<Column> {
+        let (Some(_), Ok(cases)) = (plan.baseline(), plan.cases(0)) else {
+            return Vec::new();
+        };
+        let mut columns = shown.to_vec();
+        columns.retain(|column| HARMS.contains(&column.metric));
+        for (subject, _) in
+            SubjectValue::topics(&cases.spec).filter(|_| cases.spec.topics.len() > 1)
+        {
+            for metric in SubjectValue::OF_TOPICS {
+                Column::find_or_add(&mut columns, metric, Some(&subject));
             }
         }
         columns
@@ -113,11 +130,6 @@ impl Column {
         let mut values = record.subjects.iter();
         let own = values.find(|own| own.metric == self.metric && own.subject == *subject)?;
         Some((own.value?, own.is_lower_bound))
-    }
-
-    /// Whether a baseline compares it.
-    pub fn is_harm(&self) -> bool {
-        HARMS.contains(&self.metric)
     }
 
     /// Returns a number that is higher for a worse value. It is 0 for a pause that a consumer has without any fault.

@@ -13,7 +13,7 @@ use crate::faults::FaultId;
 use crate::{Check, CheckId, CheckKind, Outcome, Plan, RunRecord};
 
 /// A failed check with its cause.
-pub(crate) type Failure = (CheckId, Option<Cause>);
+pub type Failure = (CheckId, Option<Cause>);
 
 /// The violation that explains the damage of a run.
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ pub struct RankedRun {
     pub duration_ns: u64,
     /// The value of each column.
     pub values: Vec<Option<Reading>>,
+    /// The value of each column that a baseline compares.
+    pub compared: Vec<Option<Reading>>,
     /// The indexes of the columns that show harm: that of a broken limit, and then the others as they rank the run.
     pub harms: Vec<usize>,
     /// `None` unless records were lost, or a partition did not recover.
@@ -55,7 +57,12 @@ pub struct RankedRun {
 }
 
 impl RankedRun {
-    pub(super) fn of(record: &RunRecord, plan: &Plan, columns: &[Column]) -> Self {
+    pub(super) fn of(
+        record: &RunRecord,
+        plan: &Plan,
+        columns: &[Column],
+        compared: &[Column],
+    ) -> Self {
         let checks = record.checks.iter();
         let failed = checks
             .clone()
@@ -65,7 +72,7 @@ impl RankedRun {
         let excused = excused.filter_map(|check| check.cause).filter(is_tolerated);
 
         let violation = main_violation(&record.checks);
-        let values = columns.iter().map(|column| {
+        let read = |column: &Column| {
             let (value, is_lower_bound) = column.read(record)?;
             Some(Reading {
                 value: value.as_f64(),
@@ -74,8 +81,8 @@ impl RankedRun {
                     && value.as_f64() > 0.0
                     && violation.is_some_and(is_unpromised),
             })
-        });
-        let values = values.collect_vec();
+        };
+        let values = columns.iter().map(read).collect_vec();
 
         // The scenario's first broken limit counts most, then any other failure, and then the columns.
         let broken = failed
@@ -103,6 +110,7 @@ impl RankedRun {
             seed: record.seed,
             fault: plan.case(record.cell).id(),
             duration_ns: record.duration_ns,
+            compared: compared.iter().map(read).collect(),
             harms: harms.unique().collect(),
             violation: violation.and_then(|check| {
                 let details = check.violation.as_ref()?;
@@ -130,6 +138,13 @@ impl RankedRun {
     /// Returns its cell and its seed.
     pub fn id(&self) -> RunId {
         (self.cell, self.seed)
+    }
+
+    /// Returns the value of a compared column in the `old` run of a baseline, and in this one. A wait that never ended
+    /// in the baseline has only the length of that run, so it gives none if this one is longer.
+    pub fn compared_with(&self, old: &RankedRun, column: usize) -> Option<[f64; 2]> {
+        let (from, to) = old.compared[column].zip(self.compared[column])?;
+        (!from.is_lower_bound || to.value <= from.value).then_some([from.value, to.value])
     }
 
     /// Orders the worse run first.

@@ -114,8 +114,11 @@ fn run(plan: &Plan, rounds: &mut Rounds<'_>) -> Result<(), RunError> {
         return Ok(());
     }
     let mut next = runs_of_pairs(plan, worst_pairs(plan, &ranking), 1..plan.seeds.count)?;
-    while round(next, 0, &mut ranking)? && plan.baseline().is_some() {
-        next = ranking.compare(plan)?.wanted;
+    for number in 0.. {
+        if !round(next, 0, &mut ranking)? {
+            break;
+        }
+        next = ranking.compare(plan, number)?.wanted;
         if next.is_empty() {
             break;
         }
@@ -311,6 +314,14 @@ fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), R
         CheckTotal::add_all_to(of_run, checks, |check| needs_each_fault(check, plan));
     }
 
+    if plan.baseline().is_some() {
+        let new = ranking.tallies.keys().flat_map(|&(fault, combination)| {
+            let failures = ranking.new_failures(plan, fault, combination).into_iter();
+            failures.map(move |failure| (combination, failure, fault))
+        });
+        ranking.newly_failed = new.collect();
+    }
+
     let policy = plan.policy();
     for (combination, mut sums) in sums {
         for total in sums
@@ -328,8 +339,9 @@ fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), R
                 .unwrap_or_default();
 
             let failure = (total.check.id.clone(), total.check.cause);
-            if total.outcome == Outcome::Failed && ranking.baseline_has(plan, combination, &failure)
-            {
+            let mut new = ranking.newly_failed.iter();
+            let is_new = new.any(|(own, new, _)| (*own, new) == (combination, &failure));
+            if total.outcome == Outcome::Failed && plan.baseline().is_some() && !is_new {
                 let voided_by = Some(Void::AsInBaseline);
                 let observation = total.check.clone().into_observation();
                 let check = Check::new(
@@ -352,7 +364,7 @@ fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), R
     }
 
     let mut of_command = untested_expectations(&results);
-    of_command.extend(ranking.finish_comparison(plan)?);
+    of_command.extend(ranking.finish_comparison(plan, results.is_complete())?);
     Ok((results.finish(Some(plan.runs()), of_command), ranking))
 }
 
