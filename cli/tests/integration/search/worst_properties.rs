@@ -301,7 +301,8 @@ fn no_fault_is_missed(cases: u32) {
                 "r.toml",
                 format!("{cluster}fault = [{{ name = 'f', at = '{at_s}s', {keys} }}]"),
             );
-            lab.run_line("isrlab sweep r.toml --seeds 10 --out r");
+            // As in `worst`, the load outlasts the fault. A load that stops within it can leave a consumer waiting for longer.
+            lab.run_line("isrlab sweep r.toml --seeds 10 --duration 100s --out r");
 
             // The limit is on the first metric that the fault raises in every seed.
             let lowest = |&(metric, of): &(&str, &str)| {

@@ -38,7 +38,11 @@ pub fn worst(
     let cases = plan.cases(0).expect("the plan was checked");
     let problems = checks::problems(results);
 
-    let blocks = chain!([table(results, ranking)], legend(ranking).map(Block::note));
+    let blocks = chain!(
+        [table(results, ranking)],
+        legend(ranking).map(Block::note),
+        figures.first().map(Block::from)
+    );
     let mut sections = vec![
         Section::new("ranking", "The worst faults", blocks).without_title_in_text(),
         Section::new("watch", "Watch a fault", saved_files(plan, ranking, folder))
@@ -56,7 +60,6 @@ pub fn worst(
 
     let scope = scope(plan, ranking, &cases);
     let mut document = super::document(results, &problems, scope, sections, folder);
-    document.figure = figures.first().map(Block::from);
     document
         .caveats
         .splice(..0, caveats(results, ranking, &cases));
@@ -84,11 +87,8 @@ pub fn worst(
             .filter(|total| total.outcome.is_failure());
         if let Some(verdict) = &mut document.verdict {
             let clauses = failed.map(|total| against_baseline(ranking, total));
-            verdict.reason = listed(
-                clauses
-                    .chain([verdict.reason.clone()])
-                    .filter(|clause| !clause.is_empty()),
-            );
+            let mut all = chain!([verdict.reason.clone()], clauses).filter(|part| !part.is_empty());
+            verdict.reason = all.join("; ");
         }
     }
     document.checks.extend(entries);
