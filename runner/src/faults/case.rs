@@ -121,6 +121,8 @@ pub struct Case {
     pub start: SimDuration,
     /// Whether the active controller starts on the target of a single fault, if it can.
     pub(super) takes_controller: bool,
+    /// Whether sticky producers stay so, instead of writing to all partitions in turn.
+    pub(super) stays_sticky: bool,
 }
 
 impl Case {

@@ -42,6 +42,8 @@ pub struct Cases {
     /// The length of a single fault, and of the first of a pair.
     pub length: SimDuration,
     starts: Starts,
+    /// Whether the last start is for a run with the sticky producers of `base`.
+    has_sticky_turn: bool,
     /// Whether the load may end once the cluster has recovered.
     pub(crate) ends_after_recovery: bool,
     /// Each single fault on each target, and then the pairs.
@@ -75,12 +77,26 @@ impl Cases {
             kept_expectations(&base, profile).any(|expectation| expectation.needs_whole_duration());
         let length = template::length_max(&limits);
         let own_start = base.file().faults.iter().map(|fault| fault.at.0).min();
+        let mut starts = Starts::of(&spec, length, own_start);
+        // A sticky producer piles its records onto one partition, so it can also do more harm.
+        let has_sticky_turn = base
+            .cluster_spec(profile)?
+            .application_producers()
+            .iter()
+            .any(|producer| {
+                matches!(producer.partitioner, spec::Partitioner::Sticky(_))
+                    && spec.topics[producer.topic].partitions.len() > 1
+            });
+        if has_sticky_turn {
+            starts.times.push(starts.times[0]);
+        }
         let mut cases = Cases {
             kinds: Kind::singles().filter(is_selected).collect(),
             other_kinds: selected().filter(is_other).collect(),
             targets: limits.targets.clone(),
             length,
-            starts: Starts::of(&spec, length, own_start),
+            starts,
+            has_sticky_turn,
             ends_after_recovery: has_steady_load(&spec) && !needs_whole_duration,
             all: Vec::new(),
             indexes: HashMap::new(),
@@ -115,6 +131,7 @@ impl Cases {
             let (round, position) = (turn / self.starts().len(), turn % self.starts().len());
             case.start = self.starts()[position];
             case.takes_controller = (round + position).is_multiple_of(2);
+            case.stays_sticky = self.has_sticky_turn && position + 1 == self.starts().len();
         }
         Some(case)
     }
@@ -168,6 +185,7 @@ impl Cases {
             second: None,
             start: self.starts()[0],
             takes_controller: true,
+            stays_sticky: false,
         });
         singles.chain(pairs).unique().collect()
     }
@@ -246,6 +264,7 @@ impl Cases {
                     second: Some((second, timing, delay)),
                     start: self.starts.of_topic(aim.topic),
                     takes_controller: false,
+                    stays_sticky: false,
                 });
             }
         }
@@ -374,6 +393,11 @@ impl Cases {
     pub(crate) fn file(&self, case: &Case, like: &Cases) -> ScenarioFile {
         let mut file = self.template.clone();
         file.outage_threshold = like.template.outage_threshold;
+        for (producer, written) in file.producers.iter_mut().zip(&self.base.file().producers) {
+            if case.stays_sticky {
+                producer.partition = written.partition;
+            }
+        }
         let length = like.length;
         let second = case.second.as_ref();
         let second =

@@ -1,7 +1,8 @@
 //! Chooses the times at which the faults of `isrlab worst` begin.
 //!
 //! The harm of a fault depends on the records that arrive during it. So one start is at the highest total load, and
-//! further ones are added until each producer has met a fault near its own highest load.
+//! further ones are added until each producer has met a fault near its own highest load. If a load has breaks, it
+//! also matters where the failover and the end of a fault fall. Nothing predicts that, so the other starts are spread out.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -22,6 +23,8 @@ const NEAR_SHARE: f64 = 0.9;
 const EQUAL_SHARE: f64 = 0.999_999;
 /// The number of ways to measure the load at a start.
 const LOADS: usize = 4;
+/// Steps of this share of the run resonate with no cycle of bursts. It is the golden ratio.
+const SPREAD_STEP: f64 = 0.618_034;
 /// The most starts. Each adds a run for each target.
 const STARTS_MAX: usize = 12;
 
@@ -60,6 +63,7 @@ impl Starts {
         let windows = [FAILOVER_TIME.min(length), step, length];
         let mut totals = [(); LOADS].map(|()| vec![0.0; times.len()]);
         let mut loads = Vec::new();
+        let mut has_breaks = false;
         for clones in
             producers.chunk_by(|one, next| one.arrivals == next.arrivals && one.topic == next.topic)
         {
@@ -67,6 +71,7 @@ impl Starts {
                 for (sum, records) in total.iter_mut().zip(&load) {
                     *sum += records * clones.len() as f64;
                 }
+                has_breaks |= load.windows(2).any(|pair| pair[0] > 0.0 && pair[1] == 0.0);
                 loads.push((Some(clones[0].topic), near_peak(&load, NEAR_SHARE)));
             }
         }
@@ -97,6 +102,14 @@ impl Starts {
             }) {
                 Some(index) => chosen.push(index),
                 None => break,
+            }
+        }
+
+        let spread = (1..=STARTS_MAX)
+            .map(|step| ((step as f64 * SPREAD_STEP).fract() * last as f64) as usize);
+        for index in spread.filter(|_| has_breaks) {
+            if chosen.len() < STARTS_MAX && !chosen.contains(&index) {
+                chosen.push(index);
             }
         }
 

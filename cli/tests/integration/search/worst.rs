@@ -224,7 +224,29 @@ fn a_fault_begins_with_a_burst_and_also_within_it() {
     lab.run_line("isrlab worst c.toml --out w --set fuzz.kinds=shutdown")
         .code(0);
     let starts = distinct(&lab.rows("w/worst.csv"), "broker-shutdown", "start_ms");
-    assert_eq!(starts, ["12000.000000", "13000.000000", "20000.000000"]);
+    for start in ["12000.000000", "13000.000000"] {
+        assert!(starts.contains(&start.to_owned()), "{starts:?}");
+    }
+}
+
+#[test]
+fn a_sticky_producer_stays_so_in_some_runs() {
+    let lab = lab_with("[[consumer]]\nname = 'reader'\n");
+    let options = "--set fuzz.kinds=cut-from-clients --set topic.orders.partitions=3 --set fuzz.targets=broker";
+    let rows = ranking_of(
+        &lab,
+        &format!(
+            "isrlab worst c.toml --out w {options} --set producer.app.delivery.timeout.ms=4s --set producer.app.request.timeout.ms=2s"
+        ),
+        0,
+    );
+
+    // In turn, the broker gets only a third of the 40 records during the cut.
+    assert!(
+        rows[0]["records_failed"].as_f64() > Some(20.0),
+        "{}",
+        rows[0]
+    );
 }
 
 #[test]

@@ -334,7 +334,7 @@ fn caveats(results: &PlanResults, ranking: &Ranking, cases: &Cases) -> Vec<Strin
         )),
         has(Kind::PowerLoss)
             .then(|| "a power loss drops up to 30 s of unflushed records".to_owned()),
-        ["producers that name no partition write to all in turn".to_owned()],
+        ["in most runs, producers that name no partition write to all in turn".to_owned()],
     );
     let mut sentences = vec![
         details
