@@ -16,6 +16,7 @@ use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::Example;
 use isrlab_runner::shrink::{Shrunk, shrink};
 use isrlab_runner::{CheckKind, Plan, PlanResults, RunError, parallel};
+use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_sim::engine::SimDuration;
 
@@ -43,7 +44,8 @@ pub(crate) fn save(
     write_found(plan, examples, &stems, folder)?;
     copy_inputs(plan, folder)?;
 
-    if !plan.skips_shrinking() && results.is_complete() {
+    // A shrunk example would not have the full cluster.
+    if !plan.skips_shrinking() && plan.reduction().is_none() && results.is_complete() {
         let shrunk = shrink_all(plan, examples, display)?;
         write_all_shrunk(examples, &shrunk, &stems, folder)?;
     }
@@ -90,9 +92,18 @@ fn write_found(
         }
 
         let name = format!("{stem}{FOUND}");
-        let text = text_with_story.unwrap_or_else(|_| example.text.clone());
+        let mut text = text_with_story.unwrap_or_else(|_| example.text.clone());
+        let mut cluster = "";
+        if plan.scenario.reduction().is_some() {
+            let drawn = Scenario::parse_with_inputs(&text, &name, plan.scenario.inputs().to_vec())?;
+            text = plan
+                .scenario
+                .with_full_cluster(drawn.file().clone())
+                .to_toml()?;
+            cluster = ", in a small copy of this cluster";
+        }
         let content = format!(
-            "# isrlab fuzz drew this for {} under {}.\n{text}",
+            "# isrlab fuzz drew this for {} under {}{cluster}.\n{text}",
             example.origin(),
             example.profile
         );

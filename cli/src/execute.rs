@@ -26,6 +26,10 @@ use crate::{folder, interrupt, output, paths, progress};
 pub(crate) struct RunArgs {
     #[command(flatten)]
     pub input: ScenarioArgs,
+    /// Run a small copy of a large cluster: the same brokers and settings, with few partitions and a light load. A test
+    /// that finds nothing is then incomplete, unless it allows not-simulated.full-load
+    #[arg(long)]
+    reduce: bool,
     /// Make the command a test even if nothing is expected. A test exits with 1 if acknowledged records are lost
     /// unexpectedly, even if a setting such as acks=1 allows it. It exits with 3 if a run was cut short, a fault or
     /// a setting had no effect, or an expectation or invariant was not tested
@@ -112,6 +116,15 @@ impl RunArgs {
             strict: self.strict,
             gate: self.gate.to_gate(),
             ..Plan::replay(scenario, self.input.reference())
+        }
+    }
+
+    /// Applies `--reduce` to a complete plan.
+    pub(crate) fn reduce(&self, plan: Plan) -> Result<Plan, RunError> {
+        if self.reduce {
+            plan.into_reduced()
+        } else {
+            Ok(plan)
         }
     }
 
@@ -270,6 +283,9 @@ impl RunArgs {
         let mut folder = folder.filter(|_| self.scratch.is_none());
         let code_before_report = results.outcome().exit_code();
         let mut data = json!({ "event_limit_reached_ns": null });
+        if let Some(reduction) = results.plan.reduction() {
+            data["reduction"] = json!(reduction);
+        }
         report.add_fields(&mut data);
         let code = self
             .output

@@ -11,9 +11,7 @@ use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure::Figure;
 use isrlab_reports::table::{Identity, write_checks};
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::{
-    FuzzFindings, Fuzzer, Shrinking, heavy_load, random_cluster, with_default_fixes,
-};
+use isrlab_runner::fuzz::{FuzzFindings, Fuzzer, Shrinking, random_cluster, with_default_fixes};
 use isrlab_runner::{Budget, Control, ExitCode, Parts, PlanProgress, PlanResults, RunError};
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
@@ -23,7 +21,7 @@ use crate::execute::{Remote, Report, Rerun, RunArgs};
 use crate::output::Error;
 use crate::progress::{BAR, Display, set_activity};
 use crate::scenario::{apply, print_notes_for};
-use crate::{examples, interrupt};
+use crate::{estimate, examples, interrupt};
 
 /// The default number of seeds for random clusters. They take about a CPU minute.
 const RANDOM_CLUSTER_SEEDS: u64 = 10_000;
@@ -93,6 +91,7 @@ fn fuzzer(args: &FuzzArgs) -> Result<Fuzzer, Error> {
     };
     // With a budget, `Fuzzer::new` replaces the number of seeds.
     let plan = args.run.plan(scenario, args.seeds.unwrap_or(default_seeds));
+    let plan = args.run.reduce(plan)?;
     let budget = args
         .budget
         .map(|budget| Duration::from_millis(budget.as_millis()));
@@ -114,10 +113,10 @@ pub(crate) fn run(options: &RunArgs, fuzzer: &Fuzzer, remote: &Remote) -> Result
     let plan = &fuzzer.plan;
     let budget = fuzzer.budget;
 
-    fuzzer.check(interrupt::control())?;
-    if let Some(advice) = heavy_load(plan) {
-        options.output.note(&format!("note: {advice}"));
+    if budget.is_none() {
+        estimate::announce(plan, &options.output, remote)?;
     }
+    fuzzer.check(interrupt::control())?;
 
     let rerun = match budget {
         Some(_) => Rerun::MayDiffer,

@@ -7,6 +7,7 @@ mod args;
 mod check;
 mod command;
 mod details;
+mod estimate;
 mod examples;
 mod execute;
 mod find;

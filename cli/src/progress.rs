@@ -88,7 +88,7 @@ pub(crate) fn watch(first_activity: &str) {
 }
 
 /// Prints a line that stays, above the current bar if there is one.
-pub(crate) fn note(line: &str) {
+fn note(line: &str) {
     let bar = status().bar.as_ref().and_then(WeakProgressBar::upgrade);
     bar.unwrap_or_else(ProgressBar::hidden)
         .suspend(|| crate::output::note(line));
@@ -286,27 +286,36 @@ fn describe(progress: &PlanProgress, elapsed: Duration) -> (f64, String) {
     } = *progress;
     let elapsed_s = elapsed.as_secs_f64();
 
+    let virtual_s = progress.virtual_ns_done as f64 / 1e9;
+    // Nothing else moves until the first runs have finished.
+    let so_far = |done: usize| match done {
+        0 => format!(", {virtual_s:.0} s of virtual time"),
+        _ => String::new(),
+    };
+
     // The fuzzer runs its classic fault sequences before the random ones.
     if let Some(ClassicsProgress { done, total: all }) = progress.classics {
         // Without a budget, the time of the random runs is still unknown.
         let share = progress
             .budget
             .map_or(0.0, |budget| fraction(elapsed_s, budget.as_secs_f64()));
-        return (share, format!("{done} of {all} runs with classic faults"));
+        return (
+            share,
+            format!("{done} of {all} runs with classic faults{}", so_far(done)),
+        );
     }
 
     match progress.budget {
         Some(budget) => (
             fraction(elapsed_s, budget.as_secs_f64()),
-            format!("{runs_done} runs"),
+            format!("{runs_done} runs{}", so_far(runs_done)),
         ),
         // The virtual time of random runs is not known in advance.
         None if progress.virtual_ns == 0 => (
             fraction(runs_done as f64, runs as f64),
-            format!("{runs_done} of {runs} runs"),
+            format!("{runs_done} of {runs} runs{}", so_far(runs_done)),
         ),
         None => {
-            let virtual_s = progress.virtual_ns_done as f64 / 1e9;
             let message = format!(
                 "{runs_done} of {runs} runs, {virtual_s:.0} s of virtual time, {:.0}× real time",
                 virtual_s / elapsed_s,

@@ -18,7 +18,7 @@ use isrlab_reports::table::{
 use isrlab_runner::folder::Folder;
 use isrlab_runner::{
     AllRuns, Cell, Control, Driver, ExitCode, FurtherSeeds, ObservedRun, Parts, Plan, PlanResults,
-    Repeat, RunError, RunRecord, Statistic, TrialLength, parallel,
+    Repeat, RunError, RunRecord, Statistic, parallel,
 };
 use isrlab_scenarios::ByDefault;
 use isrlab_sim::event::{NoObserver, Observer, Tee};
@@ -27,10 +27,10 @@ use serde_json::{Value, json};
 use crate::details::details;
 use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::find::{self, FindArgs};
-use crate::interrupt;
 use crate::output::Error;
-use crate::progress::{self, check_with_progress, set_activity};
+use crate::progress::{check_with_progress, set_activity};
 use crate::scenario::print_notes_for;
+use crate::{estimate, interrupt};
 
 #[derive(Debug, Args)]
 pub(crate) struct ReplayArgs {
@@ -75,15 +75,16 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     if args.seeds.is_none() && options.input.seed.is_none() {
         plan = plan.with_further_seeds();
     }
-    run_replay(options, &plan)
+    run_replay(options, &options.reduce(plan)?)
 }
 
 /// Runs the scenario under each profile, and reports the results with the details of the worst seed.
 pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &[], &options.output);
+    let here = &Remote::default();
+    estimate::announce(plan, &options.output, here)?;
     plan.check(interrupt::control())?;
 
-    let here = &Remote::default();
     options.execute(
         plan,
         plan.command_line(),
@@ -95,7 +96,6 @@ pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Err
             let recorder = Recorder {
                 plan,
                 events: parts.map(|parts| EventFiles { identity, parts }),
-                length: (!options.output.quiet).then(TrialLength::default),
                 kept: Mutex::default(),
             };
             let driver = Driver {
@@ -143,7 +143,7 @@ impl Report for Replay {
 pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
-    let plan = args.find.apply(plan)?;
+    let plan = args.replay.run.reduce(args.find.apply(plan)?)?;
     run_sweep(&args.replay.run, &plan, &args.remote)
 }
 
@@ -154,6 +154,7 @@ pub(crate) fn run_sweep(
     remote: &Remote,
 ) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &plan.axes, &options.output);
+    estimate::announce(plan, &options.output, remote)?;
     check_with_progress(plan, !options.output.quiet)?;
     if plan.find().is_some() {
         return find::run(plan, options, remote);
@@ -234,8 +235,6 @@ struct Recorder<'a> {
     plan: &'a Plan,
     /// `None` with `--no-files`.
     events: Option<EventFiles<'a>>,
-    /// `None` with `--quiet`.
-    length: Option<TrialLength>,
     /// By cell: the details of the first or only seed, so that it need not run again for the figures.
     kept: Mutex<BTreeMap<usize, RunDetails>>,
 }
@@ -252,8 +251,7 @@ impl Recorder<'_> {
         seed: u64,
         run: &mut ObservedRun<'_>,
     ) -> Result<Option<RunRecord>, RunError> {
-        let is_first = seed == self.plan.seeds.first;
-        let is_kept = is_first || self.plan.seeds.count == 1;
+        let is_kept = seed == self.plan.seeds.first || self.plan.seeds.count == 1;
         let mut log = RunLog::new(cell.layout.clone());
         if is_kept {
             self.kept().remove(&cell.number);
@@ -261,13 +259,7 @@ impl Recorder<'_> {
         }
 
         let run_with = |rows: &mut dyn Observer, has_write_failed: &dyn Fn() -> bool| {
-            let keep_going = || {
-                if is_first {
-                    self.warn_if_long(cell);
-                }
-                !has_write_failed()
-            };
-            let run = run(&mut Tee::new(&mut log, rows), &keep_going)?;
+            let run = run(&mut Tee::new(&mut log, rows), &|| !has_write_failed())?;
             Ok(run.map(|mut run| {
                 // Otherwise neither a table nor the report shows the waits of this run.
                 if is_kept || self.events.is_some() {
@@ -285,18 +277,6 @@ impl Recorder<'_> {
         self.kept()
             .extend(details.filter(|_| is_kept).map(|run| (cell.number, run)));
         Ok(record)
-    }
-
-    /// Says once that the seeds of a test take long, and how to run only one.
-    fn warn_if_long(&self, cell: &Cell) {
-        if let Some((length, seeds)) = self.length.as_ref().zip(self.plan.further_seeds())
-            && length.turns_long(seeds, cell)
-        {
-            progress::note(&format!(
-                "note: this test runs {} seeds, and they are large, so that takes a while; --seed {} runs only the first",
-                seeds.count, seeds.first
-            ));
-        }
     }
 
     /// Returns an empty log that also keeps the samples for figures.

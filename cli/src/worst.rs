@@ -8,7 +8,6 @@ use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::ranking;
 use isrlab_reports::table::{Identity, WorstTable, write_baseline, write_checks};
 use isrlab_runner::folder::Folder;
-use isrlab_runner::fuzz::heavy_load;
 use isrlab_runner::worst::{self, WorstFaults};
 use isrlab_runner::{Baseline, ExitCode, Plan, PlanResults, RankedRun, Ranking, RunError, Status};
 use isrlab_scenarios::ByDefault;
@@ -19,7 +18,7 @@ use itertools::chain;
 use crate::execute::{Remote, Report, Rerun, RunArgs, table_in};
 use crate::output::Error;
 use crate::scenario::print_notes_for;
-use crate::{examples, interrupt, paths};
+use crate::{estimate, examples, interrupt, paths};
 
 #[derive(Debug, Args)]
 #[command(
@@ -57,7 +56,7 @@ pub(crate) fn worst(args: &WorstArgs) -> Result<ExitCode, Error> {
         args.run
             .plan(scenario, 1)
             .into_worst(args.faults, &args.vary, args.seeds, baseline)?;
-    run(&args.run, &plan, &args.remote)
+    run(&args.run, &args.run.reduce(plan)?, &args.remote)
 }
 
 /// Does the runs, on this machine or on Dask, and reports their ranking.
@@ -68,10 +67,8 @@ pub(crate) fn run(options: &RunArgs, plan: &Plan, remote: &Remote) -> Result<Exi
             .map(|baseline| PathBuf::from(&baseline.folder))
             .into_iter(),
     )?;
+    estimate::announce(plan, &options.output, remote)?;
     worst::check(plan, interrupt::control())?;
-    if let Some(advice) = heavy_load(plan) {
-        options.output.note(&format!("note: {advice}"));
-    }
 
     options.execute(
         plan,
@@ -168,7 +165,8 @@ fn save_scenarios(
 
 /// Returns a scenario that has exactly this run.
 fn scenario_text(plan: &Plan, run: &RankedRun) -> Result<String, RunError> {
-    let mut file = plan.prepare(run.cell)?.scenario.file().clone();
+    let file = plan.prepare(run.cell)?.scenario.file().clone();
+    let mut file = plan.cases(run.cell)?.base.with_full_cluster(file);
 
     // A replay would fail on the losses that this command excuses, unless the settings allow them in an exploration.
     if run.has_unavoidable_loss || plan.strictness().is_test() {

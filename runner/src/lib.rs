@@ -38,7 +38,7 @@ pub use execution::run::{
 pub use execution::statistic::{PROPORTIONS, Proportion, Statistic};
 pub use execution::{estimates, folder, layout};
 pub use search::all_runs::AllRuns;
-pub use search::further_seeds::{FurtherSeeds, TrialLength};
+pub use search::further_seeds::FurtherSeeds;
 pub use search::{fuzz, shrink, threshold, worst};
 // The results of this crate consist of these types.
 pub use isrlab_verdicts::harm::{Harm, MAIN_METRICS, MainMetric, Warning};

@@ -32,11 +32,11 @@ pub use advice::revert::{Reversal, ReversalKind, Untried};
 pub use allow::check_names::{ALLOW_ALL, CheckNames, EXPECTATION, UnknownCheckName};
 pub use allow::simplification::Simplification;
 pub use allow::unused::{Difference, UnusedReason, UnusedSetting};
-pub use build::InputFile;
 pub use build::clients::client_profile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use build::supported::{client_reads, has_effect};
 pub use build::work::DURATION_MAX;
+pub use build::{ClusterSize, InputFile};
 pub use document::expression::Comparison;
 pub use expect::{
     Expectation, ExpectationObserver, ExpectationResult, ExpectationStatus, Margin, Measurement,
@@ -53,6 +53,7 @@ pub use scenario::differences::ChangedKey;
 pub use scenario::keys::SettingValue;
 pub use scenario::load::OutsideFiles;
 pub use scenario::provenance::Provenance;
+pub use scenario::reduction::Reduction;
 pub use scenario::rule_file::{InvariantFile, RuleFile};
 pub use scenario::{Scenario, Selection};
 pub use sweep::{Axis, AxisValue, ColumnUnit, SearchedRange, SweepSpec, VaryError};

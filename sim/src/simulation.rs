@@ -115,7 +115,7 @@ impl Simulation {
         }
     }
 
-    /// Does the run, and returns `waits` with their spans; `None` if `keep_going` interrupted it.
+    /// Does the run, and returns `waits` with their spans; `None` if `keep_going` interrupted it before their ends.
     ///
     /// An earlier run with the same specification and seed must have given the waits. This run has the same events.
     pub fn explain(
@@ -128,7 +128,7 @@ impl Simulation {
         // The earlier run has reported a failed self-check.
         let run = self.run_once(&RunOptions::default(), observer, keep_going);
         let is_whole = !matches!(run, Ok((end, _)) if end != RunEnd::Finished);
-        is_whole.then(|| self.cluster.detach_probe())
+        (is_whole || self.cluster.has_probed_all()).then(|| self.cluster.detach_probe())
     }
 
     /// Repeats the run with the specification `fixed`. Returns its findings; `None` if it has no valid result.

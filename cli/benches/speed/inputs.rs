@@ -32,6 +32,37 @@ fault = [{{ name = "down", kind = "crash", broker = 2, at = "10s", restart.after
     )
 }
 
+/// Returns a company's cluster: 30 brokers, 6,000 partitions in 300 topics, and 50,000 records/s. `fault` has its keys.
+fn company(fault: &str) -> String {
+    let sizes = [&[120, 48, 48][..], &[24; 7], &[12; 16], &[6; 4]].concat();
+    let rates = [2500, 1000, 500, 400, 200, 150, 100, 80, 50, 20];
+    let rack = |number: usize| ["a", "b", "c"][number % 3];
+    let mut text = format!(
+        "title = 'A company'\nduration = '120s'\nbrokers = 30\nracks = ['a', 'b', 'c']
+        controller.voters = ['rack a', 'rack b', 'rack c']\nsettings.min.insync.replicas = 2
+        fault = [{{ name = 'f', at = '20s', {fault} }}]
+        expect = [{{ that = 'no long outage', holds = 'unavailable_ms_max <= 15s' }}]\n"
+    );
+    for n in 0..300 {
+        text += &format!(
+            "[[topic]]\nname = 't{n}'\npartitions = {}\nreplication.factor = 3\n",
+            sizes[n % 30]
+        );
+    }
+    for n in 0..100 {
+        let (topic, rate, rack) = (n / 10 * 30 + n % 10, rates[n % 10], rack(n));
+        text += &format!(
+            "[[producer]]\nname = 'p{n}'\ntopic = 't{topic}'\nrate = '{rate}/s'\nrecord.bytes = 1000\nclient.rack = '{rack}'\n"
+        );
+    }
+    for n in 0..30 {
+        let (topic, rack) = (n / 3 * 30 + n % 3, rack(n));
+        text +=
+            &format!("[[consumer]]\nname = 'c{n}'\ntopic = 't{topic}'\nclient.rack = '{rack}'\n");
+    }
+    text
+}
+
 /// Writes a broker's log with `changes` ISR changes, and `others` lines of another kind before each.
 fn write_log(path: &Path, changes: u32, others: usize) -> io::Result<()> {
     let mut file = io::BufWriter::new(fs::File::create(path)?);
@@ -65,6 +96,24 @@ pub(crate) fn create(folder: &Path, line: &str) -> io::Result<()> {
         fs::write(
             folder.join("load.csv"),
             format!("time_us\n{}\n", times.join("\n")),
+        )?;
+    }
+    let crash = "kind = 'crash', broker = 1, restart.after = '20s'";
+    fs::write(folder.join("company.toml"), company(crash))?;
+    fs::write(
+        folder.join("company-rack.toml"),
+        company("kind = 'partition', from = 'rack a', for = '20s'"),
+    )?;
+    for count in [1_000, 8_000] {
+        let limits = (0..count).map(|n| {
+            format!(
+                "[[expect]]\nthat = 'limit {n}'\nholds = 'unavailable_ms_max <= {}s'\n",
+                90 + n
+            )
+        });
+        fs::write(
+            folder.join(format!("limits-{count}.toml")),
+            shop(1) + &String::from_iter(limits),
         )?;
     }
     for size in [1, 10] {

@@ -22,7 +22,7 @@ const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Relative paths start at the root of this checkout.
 #[derive(Parser)]
 struct Options {
-    /// Measure the rows whose group or work contains one of these texts. The groups are typical, peers, growth, scale, size, threads and long
+    /// Measure the rows whose group or work contains one of these texts. The groups are typical, peers, growth, scale, size, threads, company and long
     #[arg(default_value = rows::DEFAULT_GROUP)]
     filters: Vec<String>,
     /// Take turns with this program, or with a release build of this checkout

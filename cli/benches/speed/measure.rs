@@ -123,7 +123,12 @@ fn command(program: &Path, folder: &Path, line: &str, threads: usize) -> Result<
     let may_fail = ["fuzz", "worst", "replay failing"]
         .iter()
         .any(|name| line.starts_with(name));
-    let codes: &[i32] = if may_fail { &[0, 1] } else { &[0] };
+    let codes: &[i32] = match may_fail {
+        // The company has idle topics, so its tests are incomplete.
+        _ if line.contains("company") => &[1, 3],
+        true => &[0, 1],
+        false => &[0],
+    };
     run(&mut isrlab, codes, &folder.join("log"))
 }
 

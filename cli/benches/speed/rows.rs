@@ -50,8 +50,19 @@ const LONG: [&str; 13] = [
      --vary link.follower.latency.median=1.75ms,2.5ms,3.5ms,5ms,7ms,10ms,14ms,20ms",
 ];
 
+const COMPANY: [&str; 4] = [
+    "replay company.toml --seed 1",
+    "replay company-rack.toml --seed 1",
+    "worst company.toml --reduce",
+    "fuzz company.toml --reduce --seeds 200",
+];
+
 /// Each command, and a command that should cost about as much, or a tenth of it.
-const GROWTH: [[&str; 2]; 6] = [
+const GROWTH: [[&str; 2]; 7] = [
+    [
+        "sweep limits-8000.toml --seeds 1 --vary broker.session.timeout.ms=6s,9s --no-files",
+        "sweep limits-1000.toml --seeds 1 --vary broker.session.timeout.ms=6s,9s --no-files",
+    ],
     [
         "replay recorded.toml --set producer.app.count=1000",
         "replay recorded.toml",
@@ -146,7 +157,11 @@ pub(crate) fn rows() -> Vec<Row> {
         })
     };
 
-    for (group, lines) in [(DEFAULT_GROUP, &TYPICAL[..]), ("long", &LONG)] {
+    for (group, lines) in [
+        (DEFAULT_GROUP, &TYPICAL[..]),
+        ("long", &LONG),
+        ("company", &COMPANY),
+    ] {
         for line in lines {
             add(group, command(line), None);
         }

@@ -460,7 +460,7 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
                 bar.update(0)
             else:
                 # These notes explain a long wait, so they must not wait for the result.
-                if re.match("note: .*(Dask|takes a while)", line):
+                if re.match("note: .*(Dask|needs about)", line):
                     bar.write(line, file=sys.stderr, end="")
                 yield line
 

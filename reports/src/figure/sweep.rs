@@ -9,7 +9,7 @@
 
 mod formulas;
 
-use isrlab_runner::{CellResult, CheckId, PlanResults, Statistic};
+use isrlab_runner::{CellResult, Statistic};
 use itertools::Itertools;
 
 use super::chart::heat;
@@ -247,17 +247,14 @@ impl<'a> MetricPlot<'a> {
             .map(|(values, names)| ProfileGroup { names, values })
             .collect();
 
-        let PlanResults { plan, cells, .. } = grid.results;
+        let cells = &grid.results.cells;
         let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
         // A limit applies to the whole figure only if its expectation was checked in every cell.
-        let expectations = plan.scenario.expectations().iter().filter(|expectation| {
-            let checked = grid
-                .results
-                .about(CheckId::Expectation(expectation.index()));
-            checked.filter_map(|total| total.cell).dedup().count() == cells.len()
+        let expectations = grid.results.by_expectation().filter(|(_, totals)| {
+            totals.iter().filter_map(|total| total.cell).dedup().count() == cells.len()
         });
         let limits = expectations
-            .filter_map(|expectation| expectation.bounds(metric.metric()?.id))
+            .filter_map(|(expectation, _)| expectation.bounds(metric.metric()?.id))
             .collect();
 
         MetricPlot {

@@ -226,12 +226,11 @@ impl<'a> Grid<'a> {
     /// differ between cells follow.
     pub(crate) fn metrics(&self) -> Vec<Statistic> {
         let plan = &self.results.plan;
-        let expected = plan
-            .scenario
-            .expectations()
-            .iter()
-            .filter(|expectation| self.has_check(CheckId::Expectation(expectation.index())))
-            .flat_map(|expectation| expectation.metrics())
+        let expected = self
+            .results
+            .by_expectation()
+            .filter(|(_, totals)| totals.iter().any(|total| total.cell.is_some()))
+            .flat_map(|(expectation, _)| expectation.metrics())
             .map(|metric| Statistic::from(metric.id));
         let mut metrics = plan
             .plots

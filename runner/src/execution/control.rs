@@ -51,7 +51,7 @@ pub struct PlanProgress {
     pub budget: Option<Duration>,
     /// Total virtual time of the runs that this process has to do; 0 if it is unknown.
     pub virtual_ns: u64,
-    /// The part of `virtual_ns` that has been simulated.
+    /// The part of `virtual_ns` that has been simulated; if that is unknown, the time of the current round.
     pub virtual_ns_done: u64,
 }
 

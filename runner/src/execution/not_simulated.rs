@@ -81,6 +81,16 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
     seen
 }
 
+/// Observes that a command has run a small copy of the cluster.
+pub(super) fn full_load() -> Observation {
+    observation(
+        Simplification::FullLoad,
+        "the full load",
+        "A light load cannot show a full buffer or a saturated link, and counts of records are those of the small copy.",
+        Some("the command without --reduce"),
+    )
+}
+
 /// Observes that a run depends on a simplification. `subject` is a noun phrase, and `reason` has whole sentences.
 /// `remedy` names the keys that state the missing fact, if there are any.
 pub(super) fn observation(

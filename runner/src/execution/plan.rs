@@ -7,6 +7,7 @@
 //! That leaves 4 *combinations* and 40 runs.
 
 mod command;
+mod cost;
 mod file;
 mod find;
 mod mode;
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use isrlab_protocol::Profile;
 use isrlab_protocol::membership::IsrRule;
 use isrlab_scenarios::{
-    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Provenance,
+    Axis, CheckNames, Expectation, InputFile, Layer, LayerKind, LoadError, Provenance, Reduction,
     RunCondition, Scenario,
 };
 use isrlab_sim::spec::ClusterSpec;
@@ -29,6 +30,7 @@ use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 pub use self::command::{options, quoted};
+pub(crate) use self::cost::TypicalRun;
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
 pub(crate) use self::size::RUNS_MAX;
@@ -137,6 +139,9 @@ struct StoredPlan {
     /// The folder of `--baseline`, and its plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     baseline: Option<(String, Box<StoredPlan>)>,
+    /// `--reduce`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_reduced: bool,
     /// The arguments of `--find` and `--where`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     find: Option<String>,
@@ -267,6 +272,40 @@ impl Plan {
             });
         }
         self
+    }
+
+    /// Makes the plan run a small copy of its cluster, like `--reduce`. A baseline gets the same topics and clients.
+    ///
+    /// # Errors
+    /// If the copy is invalid.
+    pub fn into_reduced(mut self) -> Result<Self, RunError> {
+        self.scenario = self.scenario.reduced(&[])?;
+        if let Mode::Worst(faults) = &self.mode {
+            let mut baseline = None;
+            if let Some(old) = &faults.baseline {
+                let scenario = old.plan.scenario.reduced(&[&self.scenario])?;
+                self.scenario = self.scenario.reduced(&[&self.scenario, &scenario])?;
+                baseline = Some(old.with_scenario(scenario.reduced(&[&self.scenario, &scenario])?));
+            }
+            self.mode = Mode::Worst(FaultDimension::new(
+                faults.faults_max,
+                faults.has_default_seeds,
+                baseline,
+            ));
+        }
+        Ok(self)
+    }
+
+    /// Returns what `--reduce` has kept, in the cell with the most; `None` if it has changed nothing.
+    pub fn reduction(&self) -> Option<Reduction> {
+        let cells = self.scenario.is_reduced().then(|| self.corner_cells())?;
+        let all = cells.iter().filter_map(|cell| cell.scenario.reduction());
+        all.max_by_key(|reduction| {
+            (
+                reduction.kept.partitions,
+                reduction.kept.records_per_s.to_bits(),
+            )
+        })
     }
 
     /// Returns the plan with only these runs, each a cell and a seed. So its cells can have different seeds, or none.
@@ -614,7 +653,7 @@ impl Plan {
     /// Checks the options and every cell, so that a long sweep does not end in an error.
     ///
     /// # Errors
-    /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
+    /// If a name is unknown, a key cannot be varied, the seeds overflow, there is too much work, or a cell is invalid.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
         self.check_with(control, |cell| self.prepare(cell).map(drop))
     }
@@ -629,6 +668,7 @@ impl Plan {
         check_cell: impl Fn(usize) -> Result<(), RunError> + Sync,
     ) -> Result<(), RunError> {
         self.check_options()?;
+        self.checked_work()?;
         let check = |cell| {
             if control.is_stopped() {
                 return Err(RunError::Interrupted);
@@ -644,7 +684,7 @@ impl Plan {
 
     fn check_options(&self) -> Result<(), RunError> {
         self.gate
-            .validate(&CheckNames::of_scenario(self.scenario.file()))
+            .validate(&CheckNames::of_scenario(self.scenario.full().file()))
             .map_err(RunError::refused)?;
         self.check_axes()?;
         self.check_size()
@@ -727,6 +767,7 @@ impl Plan {
             baseline: self
                 .baseline()
                 .map(|Baseline { folder, plan }| (folder.clone(), Box::new(plan.stored(None)))),
+            is_reduced: scenario.is_reduced(),
             find: self.searched_range().map(str::to_owned),
             condition: self
                 .condition()
@@ -803,6 +844,11 @@ impl Plan {
         let plan = match stored.find {
             Some(range) => plan.with_find(&range, condition.transpose().map_err(invalid)?)?,
             None => plan,
+        };
+        let plan = if stored.is_reduced {
+            plan.into_reduced()?
+        } else {
+            plan
         };
         plan.check_options().map(|()| plan)
     }

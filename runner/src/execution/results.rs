@@ -526,6 +526,12 @@ impl PlanResults {
             }
         }];
         seen.extend(untested);
+        if plan.reduction().is_some() {
+            let missing = super::not_simulated::full_load();
+            self.not_simulated
+                .insert(format!("{}. {}", missing.name, missing.evidence));
+            seen.push(missing);
+        }
 
         for unused in plan.scenario.unused_settings(&plan.axes) {
             let is_varied = plan
@@ -580,6 +586,23 @@ impl PlanResults {
         self.checks
             .iter()
             .filter(move |total| total.check.kind == kind)
+    }
+
+    /// Returns each expectation with its totals, in the order of the file and then of the cells.
+    pub fn by_expectation(&self) -> impl Iterator<Item = (&Expectation, Vec<&CheckTotal>)> {
+        let mut totals = self
+            .checks
+            .iter()
+            .into_group_map_by(|total| total.check.id.expectation());
+        let expectations = self.plan.scenario.expectations().iter();
+        expectations.map(move |expectation| {
+            (
+                expectation,
+                totals
+                    .remove(&Some(expectation.index()))
+                    .unwrap_or_default(),
+            )
+        })
     }
 
     /// Returns the totals of one subject, in the order of the cells.

@@ -9,16 +9,22 @@ use itertools::Itertools;
 use crate::{Cell, CheckTotal, Control, FinishedRun, PlanResults, Repeat, RunError};
 
 impl Cell {
-    /// Repeats the run with this `seed`, and returns its `waits` with their spans; `None` if `keep_going` stopped it.
+    /// Repeats the run with this `seed` up to the end of its `waits`, and returns them with their spans; `None` if `keep_going` stopped it.
     fn explain(
         &self,
         seed: u64,
         waits: Vec<Wait>,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Option<Vec<Wait>> {
-        if waits.is_empty() {
+        let Some(last_end) = waits.iter().map(|wait| wait.until).max() else {
             return Some(waits);
-        }
+        };
+        // The probe reads an instant when the next one begins, so the run needs two instants after the last wait.
+        let mut first_after = None;
+        let keep_going = &mut |now| {
+            let is_done = now > last_end && *first_after.get_or_insert(now) < now;
+            !is_done && keep_going(now)
+        };
         Simulation::new(&self.spec, seed)
             .ok()?
             .explain(waits, &mut NoObserver, keep_going)

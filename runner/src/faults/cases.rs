@@ -28,7 +28,7 @@ pub(crate) const CASES_MAX: usize = 100_000;
 #[derive(Debug)]
 pub struct Cases {
     /// The user's scenario.
-    pub(crate) base: Scenario,
+    pub base: Scenario,
     /// The file of `base` without its faults, and without sticky producers.
     template: ScenarioFile,
     /// The cluster of `template`.

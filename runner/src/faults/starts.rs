@@ -1,8 +1,8 @@
 //! Chooses the times at which the faults of `isrlab worst` begin.
 //!
 //! The harm of a fault depends on the records that arrive during it. So one start is at the highest total load, and
-//! further ones are added until each producer has met a fault near its own highest load. If a load has breaks, it
-//! also matters where the failover and the end of a fault fall. Nothing predicts that, so the other starts are spread out.
+//! further ones are added until each producer has met a fault near its own highest load. If a load changes, a lower
+//! one can do more harm, and it matters where the failover falls. Nothing predicts that, so the other starts are spread out.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -63,7 +63,6 @@ impl Starts {
         let windows = [FAILOVER_TIME.min(length), step, length];
         let mut totals = [(); LOADS].map(|()| vec![0.0; times.len()]);
         let mut loads = Vec::new();
-        let mut has_breaks = false;
         for clones in
             producers.chunk_by(|one, next| one.arrivals == next.arrivals && one.topic == next.topic)
         {
@@ -71,7 +70,6 @@ impl Starts {
                 for (sum, records) in total.iter_mut().zip(&load) {
                     *sum += records * clones.len() as f64;
                 }
-                has_breaks |= load.windows(2).any(|pair| pair[0] > 0.0 && pair[1] == 0.0);
                 loads.push((Some(clones[0].topic), near_peak(&load, NEAR_SHARE)));
             }
         }
@@ -107,7 +105,7 @@ impl Starts {
 
         let spread = (1..=STARTS_MAX)
             .map(|step| ((step as f64 * SPREAD_STEP).fract() * last as f64) as usize);
-        for index in spread.filter(|_| has_breaks) {
+        for index in spread.filter(|_| !super::template::has_steady_load(spec)) {
             if chosen.len() < STARTS_MAX && !chosen.contains(&index) {
                 chosen.push(index);
             }

@@ -3,17 +3,7 @@
 //! Only a failure or an interrupt ends them early. All seeds that ran decide the verdict, as with `--seeds`. But the
 //! tables and files show only one of them: the one that failed, or else the first incomplete one, or else the first.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
-use isrlab_sim::WORK_PER_CHECK;
-
-use crate::execution::run::event_cost;
-use crate::{
-    Cell, Outcome, Plan, PlanResults, Records, Rounds, RunError, RunRecord, Seeds, Strategy,
-};
-
-/// Runs with this cost in all take about ten CPU seconds in a release build.
-const LONG_COST: u64 = 60_000_000;
+use crate::{Outcome, Plan, PlanResults, Records, Rounds, RunError, RunRecord, Strategy};
 
 /// Does the runs of a replay, and then tries its [further seeds](Plan::with_further_seeds) if it has any.
 #[derive(Default)]
@@ -72,20 +62,4 @@ fn outcome(runs: &[RunRecord]) -> Outcome {
 /// Whether a seed is the last. An incomplete seed is not, because a later one can still fail.
 fn has_failed(runs: &[RunRecord]) -> bool {
     outcome(runs).is_failure()
-}
-
-/// Watches the first seed of a test, to know early whether all its seeds take long.
-#[derive(Debug, Default)]
-pub struct TrialLength {
-    cost: AtomicU64,
-}
-
-impl TrialLength {
-    /// Counts the events of `cell` between two cancellation checks. Returns `true` once: when the work so far shows
-    /// that all `seeds` take long. That does not depend on the machine.
-    pub fn turns_long(&self, seeds: Seeds, cell: &Cell) -> bool {
-        let step = WORK_PER_CHECK * event_cost(&cell.spec) * seeds.count;
-        let before = self.cost.fetch_add(step, Ordering::Relaxed);
-        before < LONG_COST && before + step >= LONG_COST
-    }
 }

@@ -37,6 +37,9 @@ impl Scenario {
     /// could mean either brokers or clients. They also account for the files of
     /// `--properties`, and name surprising values of the scenario itself.
     pub fn notes(&self, axes: &[Axis]) -> Vec<String> {
+        if self.is_reduced() {
+            return [self.full().notes(axes), self.reduction_notes()].concat();
+        }
         let mut notes = Vec::new();
         let mut useless = Vec::new();
         for (index, cell) in self.sample_cells(axes).enumerate() {
@@ -225,7 +228,7 @@ impl Scenario {
     /// Returns cells that have the first `needed` values of each axis; without axes, the scenario itself.
     ///
     /// Cell N has value N of each axis, or its last value. So the axes `1,2,3` and `a,b` give `1 a`, `2 b` and `3 b`.
-    /// Cells that fail to load are left out.
+    /// Cells that fail to load are left out. They have the full cluster, because that is the user's input.
     fn diagonal(
         &self,
         axes: &[Axis],
@@ -243,9 +246,9 @@ impl Scenario {
             let point = reviewed
                 .iter()
                 .map(|(axis, values)| (*axis, values[index.min(values.len() - 1)]));
-            self.at(&point.into_iter().collect::<Vec<_>>()).ok()
+            self.full().at(&point.into_iter().collect::<Vec<_>>()).ok()
         });
-        cells.chain(axes.is_empty().then(|| self.clone()))
+        cells.chain(axes.is_empty().then(|| self.full().clone()))
     }
 
     /// Returns the layers of `--set` without which the specifications are the same.

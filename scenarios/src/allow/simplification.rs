@@ -20,6 +20,8 @@ pub enum Simplification {
     FetcherWait,
     /// `kafka-reassign-partitions` throttles other replicas than the scenario does.
     ThrottleLists,
+    /// `--reduce` has left out partitions or a part of the load.
+    FullLoad,
 }
 
 impl Simplification {

@@ -13,8 +13,10 @@
 //! The key `of` names the *subject*, such as a partition or a *reader* (a mirror or a share group).
 //! An expectation is *dropped* if overrides have changed its built-in scenario. It then applies to no run.
 
+use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::sync::LazyLock;
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::expression::{Expression, Quantity, Unit};
@@ -30,8 +32,7 @@ use itertools::Itertools;
 use super::{Blueprint, check_order, check_replica, find};
 use crate::allow::check_names::CheckNames;
 use crate::document::Location;
-use crate::document::expression::parse;
-use crate::document::expression::words;
+use crate::document::expression::{Names, parse, words};
 use crate::expect::{
     ChangeSeries, EventCheck, Expectation, ExpectationTest, ParsedCondition, RunCondition,
     RunQuantity, SampleCheck, SampleQuantity, SampleScope,
@@ -73,6 +74,7 @@ pub(super) fn build(
 
     let tables = blueprint.root.zip("expect", &blueprint.file.expectations);
     let mut first_sentences = HashMap::new();
+    let given_names = LazyCell::new(|| given_names(blueprint));
     let expectations = tables.enumerate().map(|(index, (table, at))| {
         if table.that.trim().contains(['\n', '\r']) {
             return at.refuse("that", "has a line break", "a sentence on one line");
@@ -84,7 +86,10 @@ pub(super) fn build(
             at,
         };
         let under = builder.under()?.or_else(|| default_under.clone());
-        let given = table.given.as_ref().map(|text| builder.given(text));
+        let given = table
+            .given
+            .as_ref()
+            .map(|text| builder.given(text, &given_names));
         let given = given.transpose()?;
         let check = match builder.check() {
             // An override may have removed something that a dropped expectation names.
@@ -195,22 +200,14 @@ impl CheckBuilder<'_> {
     }
 
     /// Parses the condition in `given`, which can name faults and metrics.
-    fn given(&self, text: &str) -> Result<ParsedCondition<RunQuantity>, Problem> {
-        let faults = self
-            .blueprint
-            .faults
-            .iter()
-            .enumerate()
-            .map(|(index, fault)| {
-                (
-                    format!("fault(\"{}\")", fault.name),
-                    RunQuantity::Fault(index),
-                )
-            });
-
+    fn given(
+        &self,
+        text: &str,
+        names: &Names<RunQuantity>,
+    ) -> Result<ParsedCondition<RunQuantity>, Problem> {
         let is_bare_name = !text.contains("fault(\"") && !text.contains(['<', '>', '=']);
         with_help(
-            condition(text, faults.chain(metric_names()), self.at.entry("given")),
+            condition(text, names, self.at.entry("given")),
             is_bare_name.then(|| "write given = 'fault(\"NAME\")', or compare a metric".to_owned()),
         )
     }
@@ -344,7 +341,7 @@ impl CheckBuilder<'_> {
     fn holds<Q: Quantity>(
         &self,
         text: &str,
-        names: impl Iterator<Item = (String, Q)>,
+        names: &Names<Q>,
         help: Option<String>,
     ) -> Result<ParsedCondition<Q>, Problem> {
         let misplaced = text
@@ -360,7 +357,7 @@ impl CheckBuilder<'_> {
     fn metrics(&self, text: &str) -> Result<ExpectationTest, Problem> {
         let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
         let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
-        let condition = self.holds(text, metric_names(), help)?;
+        let condition = self.holds(text, &METRIC_NAMES, help)?;
         check_can_hold(&condition, self.at.entry("holds"))?;
 
         let of = self.table.of.as_deref();
@@ -511,7 +508,7 @@ impl CheckBuilder<'_> {
         let replica_help = broker_without_replica
             .map(|id: i32| format!("broker {id} has no replica of this partition"));
 
-        let condition = self.holds(text, names, help.or(replica_help))?;
+        let condition = self.holds(text, &names_of(names), help.or(replica_help))?;
         Ok(ExpectationTest::Sample(SampleCheck {
             subject,
             at: self.sample_time(time)?,
@@ -705,7 +702,7 @@ impl CheckBuilder<'_> {
 
 /// Parses a condition on metrics that must be able to hold and to fail.
 pub(crate) fn run_condition(text: &str, at: &Location) -> Result<RunCondition, Problem> {
-    let condition = condition(text, metric_names(), at)?;
+    let condition = condition(text, &METRIC_NAMES, at)?;
     check_can_hold(&condition, at)?;
     if condition.is_always_true(None) {
         let problem = at.problem("is true for every possible value");
@@ -732,23 +729,40 @@ fn broker_ids_in(text: &str) -> impl Iterator<Item = i32> {
     })
 }
 
-/// Returns each metric with its name in conditions.
-fn metric_names() -> impl Iterator<Item = (String, RunQuantity)> {
-    METRICS
-        .iter()
-        .map(|metric| (metric.name.to_owned(), RunQuantity::Metric(metric)))
+/// Each metric with its name in conditions.
+static METRIC_NAMES: LazyLock<Names<RunQuantity>> = LazyLock::new(|| {
+    names_of(
+        METRICS
+            .iter()
+            .map(|metric| (metric.name.to_owned(), RunQuantity::Metric(metric))),
+    )
+});
+
+fn names_of<Q: Quantity>(quantities: impl Iterator<Item = (String, Q)>) -> Names<Q> {
+    quantities
+        .map(|(name, quantity)| (name, Expression::Quantity(quantity)))
+        .collect()
+}
+
+/// Returns the names that `given` can use: the faults and the metrics.
+fn given_names(blueprint: &Blueprint) -> Names<RunQuantity> {
+    let faults = blueprint.faults.iter().enumerate();
+    let faults = faults.map(|(index, fault)| {
+        (
+            format!("fault(\"{}\")", fault.name),
+            RunQuantity::Fault(index),
+        )
+    });
+    [names_of(faults), METRIC_NAMES.clone()].concat()
 }
 
 /// Parses a condition, which must read at least one of the quantities in `names`.
 fn condition<Q: Quantity>(
     text: &str,
-    names: impl Iterator<Item = (String, Q)>,
+    names: &Names<Q>,
     at: &Location,
 ) -> Result<ParsedCondition<Q>, Problem> {
-    let names = names
-        .map(|(name, quantity)| (name, Expression::Quantity(quantity)))
-        .collect();
-    let expression = parse(text, Unit::Condition, &names, at)?;
+    let expression = parse(text, Unit::Condition, names, at)?;
 
     if expression.quantities().next().is_none() {
         return Err(at

@@ -39,6 +39,7 @@ mod placement;
 mod quorum;
 mod reassignment;
 mod recorded;
+mod reduce;
 pub(crate) mod rules;
 mod sampling;
 mod settings;
@@ -68,6 +69,7 @@ use isrlab_sim::spec::{
 use itertools::Itertools;
 pub use recorded::InputFile;
 pub(crate) use recorded::InputFiles;
+pub use reduce::ClusterSize;
 use rules::OwnRule;
 pub(crate) use share::range_notes;
 

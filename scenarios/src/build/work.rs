@@ -82,6 +82,23 @@ fn shortest_period(length: SimDuration, repetitions_max: u64) -> SimDuration {
     KAFKA_PERIOD_MIN.min(length / repetitions_max.max(1))
 }
 
+fn cycles<'a>(blueprint: &'a Blueprint, spec: &'a ClusterSpec) -> Vec<Cycle<'a>> {
+    let root = &blueprint.root;
+    let mut cycles = of_brokers(root.entry("settings"), spec);
+    cycles.extend(of_producers(blueprint, spec));
+    cycles.extend(of_readers(root, spec));
+    cycles.extend(of_faults(root, spec));
+    cycles
+}
+
+/// Returns the steps of the whole load.
+pub(crate) fn steps(blueprint: &Blueprint, spec: &ClusterSpec) -> f64 {
+    cycles(blueprint, spec)
+        .iter()
+        .map(|cycle| cycle.steps)
+        .sum()
+}
+
 /// Refuses a load that is too long, a period that is too short, and a run with too many steps.
 pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Problem> {
     let root = &blueprint.root;
@@ -94,11 +111,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     check_send_sizes(blueprint, spec)?;
     check_handlers(root, spec)?;
 
-    let mut cycles = of_brokers(root.entry("settings"), spec);
-    cycles.extend(of_producers(blueprint, spec));
-    cycles.extend(of_readers(root, spec));
-    cycles.extend(of_faults(root, spec));
-
+    let cycles = cycles(blueprint, spec);
     if let Some(cycle) = cycles.iter().find(|cycle| cycle.period < cycle.period_min) {
         let message = format!("leaves only {} between {}", cycle.period, cycle.name);
         let accepted = format!(
@@ -198,15 +211,15 @@ fn of_brokers<'a>(at: &'a Location, spec: &ClusterSpec) -> Vec<Cycle<'a>> {
     cycles
 }
 
-/// Returns each `[[producer]]` table with its first clone, which stands for all.
-fn producer_tables<'a, 'b>(
+/// Returns each `[[producer]]` table with its location, and its first clone among `producers`, which stands for all.
+pub(super) fn producer_tables<'a, 'b>(
     blueprint: &'a Blueprint,
-    spec: &'b ClusterSpec,
+    producers: &'b [ProducerSpec],
 ) -> impl Iterator<Item = ((&'a Producer, &'a Location), &'b ProducerSpec)> {
     let tables = blueprint.root.zip("producer", &blueprint.file.producers);
     let mut next_index = 0;
     tables.map(move |(table, at)| {
-        let first_clone = &spec.producers[next_index];
+        let first_clone = &producers[next_index];
         next_index += table.count.unwrap_or(1);
         ((table, at), first_clone)
     })
@@ -223,7 +236,7 @@ fn batches_of(producer: &ProducerSpec, records: u32) -> u32 {
 
 /// Refuses a send that fills too many batches.
 fn check_send_sizes(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Problem> {
-    let tables = producer_tables(blueprint, spec).zip(&blueprint.recorded_records_max);
+    let tables = producer_tables(blueprint, &spec.producers).zip(&blueprint.recorded_records_max);
     for (((_, at), producer), &recorded) in tables {
         let key = recorded.map_or("records", |_| "arrivals");
         let records = recorded.unwrap_or(producer.records_per_arrival);
@@ -259,7 +272,7 @@ fn check_handlers(root: &Location, spec: &ClusterSpec) -> Result<(), Problem> {
 /// Returns the sends, the pauses and the requests for metadata of each `[[producer]]` table.
 fn of_producers<'a>(blueprint: &'a Blueprint, spec: &ClusterSpec) -> Vec<Cycle<'a>> {
     let mut cycles = Vec::new();
-    for ((table, at), producer) in producer_tables(blueprint, spec) {
+    for ((table, at), producer) in producer_tables(blueprint, &spec.producers) {
         let clones = table.count.unwrap_or(1);
 
         // A short burst may have any rate, so this is the mean over at least a second.

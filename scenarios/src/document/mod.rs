@@ -241,6 +241,20 @@ impl Location {
         values.iter().zip(&self.entry(key).elements)
     }
 
+    /// Removes the elements of the array under `key` that are not kept, both from its `values` and here.
+    pub(crate) fn retain<T>(
+        &mut self,
+        key: &str,
+        values: &mut Vec<T>,
+        is_kept: impl Fn(usize, &T) -> bool,
+    ) {
+        if let Some(array) = self.entries.iter_mut().find(|at| at.path.key == key) {
+            let pairs = values.drain(..).zip(array.elements.drain(..)).enumerate();
+            let kept = pairs.filter_map(|(index, pair)| is_kept(index, &pair.0).then_some(pair));
+            (*values, array.elements) = kept.unzip();
+        }
+    }
+
     /// Returns a problem with this value.
     pub(crate) fn problem(&self, message: impl Into<String>) -> Problem {
         Problem::new(self.span, &*self.path.text(), message)

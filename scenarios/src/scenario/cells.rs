@@ -11,6 +11,8 @@ use crate::text::diagnostic::LoadError;
 
 /// About the most memory of the kept cells. Further cells are loaded each time.
 const BYTES_MAX: usize = 16 << 20;
+/// This many cells are kept however large they are, because a command needs its first and last ones most often.
+const CELLS_MIN: usize = 4;
 /// About the memory of a cell for each byte of its text, and for each partition or producer.
 const BYTES_PER_TEXT_BYTE: usize = 16;
 const BYTES_PER_PART: usize = 1 << 10;
@@ -35,7 +37,7 @@ impl Cells {
         }
 
         let cell = load()?;
-        if kept().len() < BYTES_MAX / bytes_of(&cell) {
+        if kept().len() < CELLS_MIN.max(BYTES_MAX / bytes_of(&cell)) {
             kept().insert(key, cell.clone());
         }
         Ok(cell)

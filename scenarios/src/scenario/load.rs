@@ -199,15 +199,19 @@ impl Scenario {
             generated_layer: None,
             ..self.input.clone()
         };
-        let scenario = match self.read_with_own_lists(&input.sources) {
+        let scenario = match self.full().read_with_own_lists(&input.sources) {
             Some(document) => input.build(Ok(document), origin),
             None => input.load(origin),
         };
-        Ok(Scenario {
+        let scenario = Scenario {
             written_compare: self.written_compare.clone(),
             own_profiles: self.own_profiles.clone(),
             ..scenario?
-        })
+        };
+        match self.is_reduced() {
+            true => scenario.reduced(&[self]),
+            false => Ok(scenario),
+        }
     }
 }
 
@@ -256,7 +260,7 @@ impl ScenarioInput {
     }
 
     /// Resolves the names and defaults of a document, and checks its cluster under each selected profile.
-    fn build(
+    pub(super) fn build(
         mut self,
         document: Result<ScenarioDocument<ScenarioFile>, Problem>,
         origin: Origin<'_>,
@@ -290,6 +294,7 @@ impl ScenarioInput {
             own_profiles: blueprint.compare.clone(),
             blueprint: Arc::new(blueprint),
             cells: Cells::default(),
+            full: None,
         })
     }
 }

@@ -14,6 +14,7 @@ mod layers;
 mod listed;
 pub(crate) mod load;
 pub(crate) mod provenance;
+pub(crate) mod reduction;
 pub(crate) mod rule_file;
 
 use std::path::Path;
@@ -95,6 +96,8 @@ pub struct Scenario {
     own_profiles: Vec<Profile>,
     /// The results of [`Scenario::at`] so far.
     cells: Cells,
+    /// The scenario of which this is a [small copy](Scenario::reduced).
+    full: Option<Arc<Scenario>>,
 }
 
 /// Everything that is needed to load a scenario again with other layers.
@@ -313,6 +316,11 @@ impl Scenario {
         }
         let line = self.input.sources.line(expectation.span);
         format!("{}:{}", self.origin(), line.unwrap_or(0))
+    }
+
+    /// Counts the work of a run of `cluster`, which is this scenario's: a step for each send, fetch and timer.
+    pub fn steps(&self, cluster: &ClusterSpec) -> f64 {
+        crate::build::work::steps(&self.blueprint, cluster)
     }
 
     /// Returns the cluster under a profile, with all defaults.

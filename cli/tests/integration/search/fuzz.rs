@@ -452,15 +452,6 @@ fn causes(results: &serde_json::Value) -> Vec<[&serde_json::Value; 2]> {
 }
 
 #[test]
-fn a_heavy_load_is_named() {
-    let lab = lab_with("[fuzz]\nkinds = 'link-delay'\nfaults.max = 1");
-    let search = "isrlab fuzz c.toml --no-files --seeds 1";
-    assert!(!lab.run_line(search).err.contains("slow"));
-    lab.run_line(&format!("{search} --set producer.p.rate=1000/s"))
-        .err_has("lower producer.p.rate");
-}
-
-#[test]
 fn the_header_names_a_few_profiles() {
     lab_with("")
         .run_line("isrlab fuzz c.toml --seeds 1 --no-files --profile kafka-3.9 --profile kafka-4.4")

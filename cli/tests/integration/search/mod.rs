@@ -3,6 +3,7 @@
 mod find;
 mod fuzz;
 mod parts;
+mod reduce;
 mod shrink;
 mod sweep;
 mod sweep_differences;

@@ -1,8 +1,5 @@
 //! The verdict of a command without options. The inputs are in `tests/defaults`.
 
-use std::io::{BufRead, BufReader};
-use std::process::Stdio;
-
 use serde_json::Value;
 
 use crate::cases::run_in;
@@ -245,21 +242,6 @@ fn replay_with_files(lab: &Lab, arguments: &str, code: i32) -> (Value, Value, St
     let line = format!("isrlab replay {arguments} --out o --force --format json");
     let got = lab.run_line(&line).code(code);
     (got.json(), lab.json("o/manifest.json"), got.err)
-}
-
-#[test]
-fn a_large_test_says_at_its_start_how_to_run_one_seed() {
-    let lab = Lab::with_files_of(FOLDER);
-    let mut command = lab.command(&["replay", "large-cluster.toml"]);
-    let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
-    let note = lines.find(|line| line.as_ref().unwrap().contains("--seed 1"));
-    child.kill().unwrap();
-    child.wait().unwrap();
-    assert!(note.is_some());
-
-    let (_, _, err) = replay_with_files(&lab, "one-seed.toml", 1);
-    assert!(!err.contains("--seed"), "{err}");
 }
 
 #[test]

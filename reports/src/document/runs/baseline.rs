@@ -22,7 +22,8 @@ fn changes(plan: &Plan, baseline: &Baseline) -> Vec<ChangedKey> {
             .profile(baseline.combination_for(plan, cell).ok()?);
         Some(
             plan.scenario
-                .changes_from(plan.profile(cell), (&baseline.plan.scenario, old)),
+                .full()
+                .changes_from(plan.profile(cell), (baseline.plan.scenario.full(), old)),
         )
     });
     let all = grouped(of_profiles.flatten().map(|change| (change, ())));

@@ -5,6 +5,7 @@
 //! that share a cause.
 
 use std::cmp::Reverse;
+use std::collections::HashSet;
 
 use indexmap::IndexMap;
 use isrlab_protocol::properties::Property;
@@ -185,9 +186,9 @@ pub(super) fn problems(results: &PlanResults) -> Vec<Problem<'_>> {
 /// Returns the checks that held in each cell that tested them.
 fn held_groups<'a>(results: &'a PlanResults, problems: &[Problem<'_>]) -> Vec<Group<'a>> {
     let troubled = problems.iter().flat_map(Problem::groups);
-    let troubled = troubled.map(|group| &group.check().id).collect_vec();
+    let troubled: HashSet<_> = troubled.map(|group| &group.check().id).collect();
     groups(results, |total| {
-        total.check.status == Status::Held && !troubled.contains(&&total.check.id)
+        total.check.status == Status::Held && !troubled.contains(&total.check.id)
     })
 }
 

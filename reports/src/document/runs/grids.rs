@@ -13,7 +13,9 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::{CellResult, CheckId, CheckKind, MAIN_METRICS, PlanResults, Statistic, Status};
+use isrlab_runner::{
+    CellResult, CheckId, CheckKind, CheckTotal, MAIN_METRICS, PlanResults, Statistic, Status,
+};
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
@@ -88,24 +90,13 @@ fn main_metrics(grid: &Grid<'_>, all: &[Statistic]) -> Vec<Statistic> {
     metrics.into_iter().unique().sorted_by_key(rank).collect()
 }
 
-/// Whether some cell has a check with a wanted status.
-fn is_found(results: &PlanResults, id: CheckId, is_wanted: fn(Status) -> bool) -> bool {
-    let mut totals = results.about(id);
-    totals.any(|total| total.cell.is_some() && is_wanted(total.check.status))
-}
-
 /// Returns the metrics of the expectations that have a wanted status in some cell.
 fn limited_metrics(results: &PlanResults, is_wanted: fn(Status) -> bool) -> Vec<Statistic> {
-    let expectations = results.plan.scenario.expectations().iter();
-    expectations
-        .filter(|expectation| {
-            is_found(
-                results,
-                CheckId::Expectation(expectation.index()),
-                is_wanted,
-            )
-        })
-        .flat_map(|expectation| expectation.metrics())
+    let is_found = |total: &&CheckTotal| total.cell.is_some() && is_wanted(total.check.status);
+    results
+        .by_expectation()
+        .filter(|(_, totals)| totals.iter().any(is_found))
+        .flat_map(|(expectation, _)| expectation.metrics())
         .map(|metric| metric.id.into())
         .collect()
 }

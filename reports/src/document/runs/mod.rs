@@ -32,6 +32,7 @@ pub use external::ExternalRuns;
 use isrlab_protocol::profile::Fix;
 use isrlab_runner::folder::{Folder, REPORT_FILE};
 use isrlab_runner::{CheckId, CheckKind, Fact, Finding, Gap, Observed, Plan, PlanResults, VERSION};
+use isrlab_scenarios::Reduction;
 use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 pub use search::search;
@@ -448,10 +449,24 @@ fn changed_bugs(plan: &Plan) -> String {
     }
 }
 
+/// Returns a suffix with the changed bugs, and with what `--reduce` has kept.
+fn changes(plan: &Plan) -> String {
+    let reduced = plan.reduction().map(|Reduction { kept, full }| {
+        format!(
+            ", reduced to {} of {} and {} of {} records/s",
+            human::count(kept.partitions),
+            counted(full.partitions, "partition"),
+            human::count(kept.records_per_s),
+            human::count(full.records_per_s)
+        )
+    });
+    changed_bugs(plan) + &reduced.unwrap_or_default()
+}
+
 /// Says what ran, such as `kafka-4.4, 3 combinations, 20 seeds each`.
 fn scope(results: &PlanResults) -> String {
     let plan = &results.plan;
-    let profiles = profiles(plan) + &changed_bugs(plan);
+    let profiles = profiles(plan) + &changes(plan);
     if plan.axes.is_empty() {
         let length = human::length(plan.scenario.duration());
         let judged = results.seeds_judged();

@@ -6,7 +6,7 @@ use isrlab_runner::{
     Check, CheckId, CheckKind, CheckTotal, Excuse, MAIN_METRICS, Observed, Outcome, PlanResults,
     Status,
 };
-use isrlab_scenarios::{Expectation, PartKind};
+use isrlab_scenarios::PartKind;
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
 use isrlab_sim::summary::metric::MetricUnit;
@@ -397,19 +397,19 @@ fn warning(results: &PlanResults, group: &Group<'_>, metric: MetricId, cells: &s
 
 /// Names an expectation that reads one of the `metrics` of a harm, but did not judge that harm; `None` without any.
 fn existing_limit(results: &PlanResults, metrics: [MetricId; 2]) -> Option<String> {
-    let expectations = results.plan.scenario.expectations().iter();
-    let limits = expectations.filter(|expectation| {
+    let limits = results.by_expectation().filter(|(expectation, _)| {
         let read = expectation.metrics();
         read.iter().any(|metric| metrics.contains(&metric.id))
     });
-    let is_untested = |limit: &&Expectation| {
-        let mut totals = results.about(CheckId::Expectation(limit.index()));
-        totals.any(|total| total.check.status == Status::NotTested)
-    };
+    let limits = limits.collect_vec();
+    let is_untested = |total: &&CheckTotal| total.check.status == Status::NotTested;
 
-    let (limit, problem) = match limits.clone().find(is_untested) {
-        Some(limit) => (limit, "was not tested"),
-        None => (limits.clone().next()?, "does not cover that"),
+    let (limit, problem) = match limits
+        .iter()
+        .find(|(_, totals)| totals.iter().any(is_untested))
+    {
+        Some((limit, _)) => (limit, "was not tested"),
+        None => (&limits.first()?.0, "does not cover that"),
     };
     Some(format!(
         "The expectation \"{}\" {problem}.",

@@ -165,7 +165,7 @@ fn scope(results: &PlanResults, search: &FuzzFindings) -> String {
     } else {
         super::profiles(plan)
     };
-    text += &super::changed_bugs(plan);
+    text += &super::changes(plan);
 
     let random = results.runs_finished;
     let classic: u64 = search.classics.iter().map(|classic| classic.runs).sum();

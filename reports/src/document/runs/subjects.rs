@@ -3,7 +3,7 @@
 //! The key `of` names that part, the *subject*. The table of results covers the whole cluster, where the largest value
 //! hides the values of all other subjects.
 
-use isrlab_runner::{CellResult, CheckId, CheckTotal, PlanResults, Statistic, Status};
+use isrlab_runner::{CellResult, CheckTotal, PlanResults, Statistic, Status};
 use isrlab_scenarios::{Expectation, Measurement, Side};
 use itertools::{Itertools, chain};
 
@@ -28,14 +28,12 @@ struct Row<'a> {
 
 impl<'a> Row<'a> {
     /// Returns `None` unless the values of the cells can be compared, because they are against the same one-sided limit.
-    fn of(results: &'a PlanResults, expectation: &'a Expectation) -> Option<Self> {
+    fn of((expectation, totals): (&'a Expectation, Vec<&'a CheckTotal>)) -> Option<Self> {
         let subject = expectation.subject()?;
         let [metric] = expectation.metrics()[..] else {
             return None;
         };
 
-        let id = CheckId::Expectation(expectation.index());
-        let totals = results.about(id).collect_vec();
         let mut measurements = totals
             .iter()
             .filter_map(|total| total.check.measurement.as_deref());
@@ -104,10 +102,7 @@ fn rows(results: &PlanResults) -> Vec<Row<'_>> {
     if plan.profiles.len() == 1 || plan.cells() > CELLS_MAX {
         return Vec::new();
     }
-    let expectations = plan.scenario.expectations().iter();
-    expectations
-        .filter_map(|expectation| Row::of(results, expectation))
-        .collect()
+    results.by_expectation().filter_map(Row::of).collect()
 }
 
 /// Builds the section that has each subject's value under each profile. It is empty without [`rows`].

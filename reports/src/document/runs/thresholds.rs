@@ -7,8 +7,8 @@ use isrlab_scenarios::ColumnUnit;
 use itertools::{Itertools, chain};
 
 use super::{
-    background, caveats, cells, changed_bugs, checks, document, further_figures, problems,
-    profiles, reproduce, same_bytes,
+    background, caveats, cells, changes, checks, document, further_figures, problems, profiles,
+    reproduce, same_bytes,
 };
 use crate::document::{Block, Document, Headline, Section, TableBuilder};
 use crate::figure::Figure;
@@ -58,7 +58,7 @@ fn scope(thresholds: Thresholds<'_>) -> String {
         format!("{values} of {}", axis.key())
     });
     let runs = counted(results.runs_finished, "run");
-    chain!([profiles(plan) + &changed_bugs(plan)], keys, [runs]).join(", ")
+    chain!([profiles(plan) + &changes(plan)], keys, [runs]).join(", ")
 }
 
 /// Returns the table of thresholds, between its heading and the notes on how to read it.

@@ -118,7 +118,7 @@ fn counted_faults(faults: impl Iterator<Item = FaultId>, length: &str) -> String
 
 /// Says what ran, such as `kafka-4.4, 9 faults of 60 s, 180 runs`.
 fn scope(plan: &Plan, ranking: &Ranking, cases: &Cases) -> String {
-    let mut text = super::profiles(plan) + &super::changed_bugs(plan);
+    let mut text = super::profiles(plan) + &super::changes(plan);
     if !plan.axes.is_empty() {
         text += &format!(", {}", counted(ranking.rows.len(), "combination"));
     }

@@ -100,6 +100,7 @@ impl<'a> Rounds<'a> {
             progress(&PlanProgress {
                 runs: earlier_runs + of_round.runs + later_runs,
                 runs_done: earlier_runs + of_round.runs_done,
+                virtual_ns_done: of_round.virtual_ns_done,
                 ..PlanProgress::default()
             });
         };

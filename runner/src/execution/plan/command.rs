@@ -61,7 +61,10 @@ impl Plan {
     /// otherwise a replay.
     fn violation_command(&self, cell: usize, seed: u64, check: &Check, files: &[String]) -> String {
         let violation = match &check.violation {
-            Some(violation) if violation.invariant.is_some() => violation,
+            // `isrlab trace` has no `--reduce`.
+            Some(violation) if violation.invariant.is_some() && !self.scenario.is_reduced() => {
+                violation
+            }
             // A built-in scenario can lose its expectations with the options of one run, and so be no test.
             _ if check.kind == CheckKind::AllowedLoss
                 && check.outcome().is_failure()
@@ -179,6 +182,9 @@ impl Plan {
         }
         if self.scenario.allows_outside_files() {
             command += " --allow-outside-files";
+        }
+        if self.scenario.is_reduced() {
+            command += " --reduce";
         }
 
         // `--rule` would put the rule on top of profiles that have none.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
+use isrlab_scenarios::Scenario;
 use itertools::Itertools;
 
 use super::{Cell, Mode, Plan};
@@ -85,7 +86,24 @@ impl Baseline {
             _ => return refuse("has several combinations of values".to_owned()),
         }
         let folder = original.path.to_string_lossy().into_owned();
-        Ok(Baseline { folder, plan })
+        // The command decides whether both sides are reduced.
+        let scenario = plan.scenario.full().clone();
+        Ok(Baseline { folder, plan }.with_scenario(scenario))
+    }
+
+    /// Returns the baseline with another form of its scenario.
+    pub(super) fn with_scenario(&self, scenario: Scenario) -> Self {
+        let mut plan = Plan {
+            scenario,
+            ..self.plan.clone()
+        };
+        if let Mode::Worst(faults) = &mut plan.mode {
+            faults.cases = Arc::default();
+        }
+        Baseline {
+            folder: self.folder.clone(),
+            plan,
+        }
     }
 
     /// Returns the combination with which the `cell` of another `plan` is compared: that of the same profile, or the only one.
@@ -208,10 +226,15 @@ impl Plan {
             return Ok(cases.clone());
         }
 
-        let base = self.prepare(combination)?.scenario;
-        let cases = Cases::new(base, self.profile(cell), faults.faults_max)?;
-        check_cases(&cases, self)?;
+        let cases = self.list_cases(combination)?;
         Ok(known.entry(combination).or_insert(Arc::new(cases)).clone())
+    }
+
+    /// Like [`Self::cases`], without keeping them.
+    pub(crate) fn list_cases(&self, cell: usize) -> Result<Cases, RunError> {
+        let base = self.prepare(self.combination_of(cell))?.scenario;
+        let cases = Cases::new(base, self.profile(cell), self.faults_max().unwrap_or(1))?;
+        check_cases(&cases, self).map(|()| cases)
     }
 
     /// Returns the cases in the baseline with which those of `cell` are compared; `None` without a baseline.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use isrlab_protocol::properties::Property;
@@ -22,7 +22,8 @@ use super::generate::{AimedPartitions, Sequence};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
 use crate::execution::panic::{Panic, catch_panic};
-use crate::execution::run::length::{Extension, shorten};
+use crate::execution::plan::TypicalRun;
+use crate::execution::run::length::{Extension, shorten, usual_length};
 use crate::faults::template::{has_steady_load, kept_expectations};
 use crate::search::replaced::as_written;
 use crate::{
@@ -42,6 +43,8 @@ pub const CAMPAIGN_SEEDS: usize = 8_192;
 const CLASSICS_PER_THREAD: usize = 16;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
+/// The number of scenarios from which [`typical_run`] chooses.
+const TYPICAL_AMONG_SEEDS: u64 = 5;
 /// The number of examples to keep of a finding with an unknown cause. Several different bugs can share such a finding.
 const UNKNOWN_CAUSE_EXAMPLES_MAX: u64 = 3;
 
@@ -65,6 +68,26 @@ pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
             profile.name(),
             describe(&error)
         )))
+    })
+}
+
+/// Returns the random run of `cell` with the median length among a few, and counts the classic and the random runs.
+pub(crate) fn typical_run(plan: &Plan, cell: usize) -> Result<TypicalRun, LoadError> {
+    let generator = generator(plan, cell);
+    let drawn = (0..TYPICAL_AMONG_SEEDS).map(|seed| {
+        let mut drawn = drawn_cell(plan, cell, generator.scenario(seed, &Corpus::default())?)?;
+        drawn.spec.ends_after_recovery =
+            generator.has_random_cluster() || has_steady_load(&drawn.spec);
+        Ok::<_, LoadError>(drawn)
+    });
+    let mut drawn: Vec<Cell> = drawn.try_collect()?;
+    drawn.sort_by_key(usual_length);
+    let cell = drawn.swap_remove(drawn.len() / 2);
+    let runs = generator.classic_count()? as f64 + plan.seeds.count as f64;
+    Ok(TypicalRun {
+        length: usual_length(&cell),
+        cell,
+        runs: runs * plan.cells() as f64,
     })
 }
 
@@ -455,7 +478,15 @@ impl Finished for Campaign {
     ) -> Result<(), RunError> {
         while self.runs < runs.len() && parts.may_start(deadline) {
             let before = self.runs;
-            self.advance(parts.plan, &runs, parts.control, deadline, Self::simulate)?;
+            let report = &|virtual_ns| parts.report(0, virtual_ns);
+            self.advance(
+                parts.plan,
+                &runs,
+                parts.control,
+                report,
+                deadline,
+                Self::simulate,
+            )?;
             parts.report(self.runs - before, 0);
         }
         Ok(())
@@ -472,12 +503,13 @@ impl Campaign {
     }
 
     /// Runs the next seeds, until the end of the current batch, the end of `runs`, or the deadline. `runs` has the
-    /// indexes of all runs of this campaign in the plan, including the finished runs.
+    /// indexes of all runs of this campaign in the plan, including the finished runs. `report` gets each step of virtual time.
     fn advance(
         &mut self,
         plan: &Plan,
         runs: &Range<usize>,
         control: Control<'_>,
+        report: &(dyn Fn(u64) + Sync),
         deadline: Instant,
         simulate: Simulate,
     ) -> Result<(), RunError> {
@@ -507,7 +539,11 @@ impl Campaign {
                 let scenario = generator.scenario(first_seed + index, &self.corpus)?;
                 drawn_cell(plan, number, scenario)
             };
-            let simulate = |cell: &Cell| simulate(self, plan, cell, &|| !control.is_stopped());
+            let keep_going = |virtual_ns| {
+                report(virtual_ns);
+                !control.is_stopped()
+            };
+            let simulate = |cell: &Cell| simulate(self, plan, cell, &keep_going);
             Ok(Attempt::new(&generator, &policy, draw, simulate, index))
         })?;
 
@@ -561,9 +597,11 @@ impl Campaign {
             .collect();
 
         let finished = AtomicUsize::new(0);
-        let keep_going = || {
+        let virtual_ns_done = AtomicU64::new(0);
+        let keep_going = |virtual_ns| {
             (control.progress)(&PlanProgress {
                 runs: plan.runs(),
+                virtual_ns_done: virtual_ns_done.fetch_add(virtual_ns, Ordering::Relaxed),
                 classics: Some(ClassicsProgress {
                     done: finished.load(Ordering::Relaxed),
                     total: scenarios.len(),
@@ -573,7 +611,7 @@ impl Campaign {
             has_time()
         };
         let run = |classic| {
-            if !keep_going() {
+            if !keep_going(0) {
                 return Ok(None);
             }
             let scenario = generator
@@ -728,22 +766,27 @@ impl Campaign {
         Ok(())
     }
 
-    /// Runs one scenario. Returns `None` after an interrupt.
+    /// Runs one scenario. `keep_going` gets the virtual nanoseconds since its last call. Returns `None` after an interrupt.
     fn simulate(
         &self,
         plan: &Plan,
         cell: &Cell,
-        keep_going: &dyn Fn() -> bool,
+        keep_going: &dyn Fn(u64) -> bool,
     ) -> Result<Option<Attempt>, RunError> {
         let scenario = &cell.scenario;
         let mut coverage = Coverage::default();
         let mut exposure = Exposure::default();
+        let mut reported = SimTime::ZERO;
         let run = crate::run(
             cell,
             scenario.seed(),
             Sampling::ForChecks,
             &mut Tee::new(&mut coverage, &mut exposure),
-            &mut |_| keep_going(),
+            &mut |now| {
+                let before = reported;
+                reported = reported.max(now);
+                keep_going((reported - before).as_nanos())
+            },
         )?;
         let Some(mut run) = run else {
             return Ok(None);
@@ -764,7 +807,8 @@ impl Campaign {
 }
 
 /// [`Campaign::simulate`], or its replacement in a test.
-type Simulate = fn(&Campaign, &Plan, &Cell, &dyn Fn() -> bool) -> Result<Option<Attempt>, RunError>;
+type Simulate =
+    fn(&Campaign, &Plan, &Cell, &dyn Fn(u64) -> bool) -> Result<Option<Attempt>, RunError>;
 
 /// Returns the `checks` of a `drawn` scenario as checks of the user's, which can be added up across the whole search.
 fn for_search(checks: Vec<Check>, plan: &Plan, drawn: &Cell) -> Vec<Check> {
@@ -849,7 +893,7 @@ fuzz.kinds = ['crash', 'pause']";
         };
         let deadline = Instant::now() + Duration::from_secs(600);
         campaign
-            .advance(&plan, &(0..5), control, deadline, simulate)
+            .advance(&plan, &(0..5), control, &|_| {}, deadline, simulate)
             .unwrap();
         let fuzzer = Fuzzer::new(plan, None, Shrinking::On);
         fuzzer

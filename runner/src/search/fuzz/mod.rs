@@ -11,10 +11,11 @@ mod corpus;
 mod generate;
 mod search;
 
+pub(crate) use campaign::typical_run;
 pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Campaign};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster, with_default_fixes};
-pub use search::{Fuzzer, heavy_load};
+pub use search::Fuzzer;
 
 pub use crate::execution::fuzz_results::{ClassicResult, Example, FuzzFindings};
 pub use crate::execution::plan::Shrinking;

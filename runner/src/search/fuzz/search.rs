@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::properties::Property;
-use isrlab_scenarios::file::Partitioner;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::{AbstractState, Condition};
 use itertools::Itertools;
@@ -26,57 +25,8 @@ use crate::{
     PlanResults, RunError, Stop, options,
 };
 
-/// A search is slow if its producers send this often per second, together.
-const HEAVY_RATE: f64 = 1_000.0;
-
 /// With a budget, a turn adds one seed for this many finished ones. Short turns keep slow runs within the budget.
 const TURN_DIVISOR: usize = 16;
-
-/// Says that the scenario's load makes a search slow, and which setting to lower; `None` for a light load.
-pub fn heavy_load(plan: &Plan) -> Option<String> {
-    let file = plan.scenario.file();
-    if file
-        .fuzz
-        .as_ref()
-        .is_some_and(|fuzz| fuzz.random_cluster == Some(true))
-    {
-        return None;
-    }
-
-    let producers = plan.scenario.cluster_spec(plan.profile(0)).ok()?.producers;
-    let mut rates = vec![0.0; file.producers.len()];
-    for producer in producers {
-        // The copies of a table with `count` have its name and a number.
-        let tables = file.producers.iter().zip(&mut rates);
-        let tables = tables.filter(|(table, _)| producer.name.starts_with(&table.name));
-        if let Some((_, rate)) = tables.max_by_key(|(table, _)| table.name.len()) {
-            *rate += producer.arrivals.rate();
-        }
-    }
-
-    let busiest_index = rates
-        .iter()
-        .position_max_by(|left, right| left.total_cmp(right))?;
-    let busiest = &file.producers[busiest_index];
-    let key = if busiest.rate.is_some() {
-        "rate"
-    } else {
-        "arrivals"
-    };
-    let partitioner_advice = if busiest.partition == Some(Partitioner::RoundRobin) {
-        " partition = \"round-robin\" adds many small requests; remove it unless your records have keys."
-    } else {
-        ""
-    };
-
-    (rates.iter().sum::<f64>() >= HEAVY_RATE).then(|| {
-        format!(
-            "the load makes this search slow. To try more seeds in the same time, lower producer.{}.{key}. \
-             That can hide failures that need the load.{partitioner_advice}",
-            busiest.name
-        )
-    })
-}
 
 /// A plan whose seeds draw random scenarios.
 #[derive(Clone, Debug)]
@@ -128,8 +78,12 @@ impl Fuzzer {
     /// # Errors
     /// If an option is invalid, or the settings contradict the random ones.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
-        self.plan
-            .check_with(control, |cell| check(&self.plan, cell))
+        let mut plan = self.plan.clone();
+        // A budget limits the work.
+        if self.budget.is_some() {
+            plan.seeds.count = 1;
+        }
+        plan.check_with(control, |cell| check(&self.plan, cell))
     }
 
     /// Does the missing runs on this machine, until an interrupt or the end of the budget, and adds up all runs.

@@ -17,8 +17,10 @@ use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use super::replaced::{as_written, untested_expectations, untested_invariants};
+use crate::execution::plan::TypicalRun;
 use crate::execution::ranking::excess;
 use crate::execution::results::CellTotals;
+use crate::execution::run::length::usual_length;
 use crate::execution::unused;
 use crate::{
     Budget, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Observation, Outcome, Plan,
@@ -32,14 +34,40 @@ const WORST_PAIRS: usize = 20;
 /// This many pairs with each cause of a violation get all seeds.
 const PAIRS_PER_CAUSE: usize = 5;
 
+/// The most runs of a search. The result of each stays in memory.
+pub(crate) const RUNS_MAX: usize = 2_000_000;
+/// [`check`] keeps the cases of this many combinations. Those of a large search would fill the memory.
+const KEPT_COMBINATIONS_MAX: usize = 16;
+
 /// Like [`Plan::check`], and lists the cases of each combination.
 ///
 /// # Errors
 /// If an option is invalid, or a combination has no producer.
 pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
     plan.check_with(control, |cell| {
-        plan.cases(cell)?;
+        if cell < KEPT_COMBINATIONS_MAX {
+            plan.cases(cell)?;
+        } else {
+            plan.list_cases(cell)?;
+        }
         plan.baseline_cases(cell).map(drop)
+    })
+}
+
+/// Returns the first run of a combination, and counts the runs as if each pair had one.
+pub(crate) fn typical_run(plan: &Plan, combination: usize) -> Result<TypicalRun, RunError> {
+    let cases = plan.cases(combination)?;
+    let targets = cases.all.iter().counts_by(Case::id);
+    let runs = targets.iter().map(|(fault, &count)| match fault.second {
+        Some(_) => count as u64,
+        None => count as u64 * plan.runs_per_target(&cases, count),
+    });
+    let sides = 1 + usize::from(plan.baseline().is_some());
+    let cell = plan.prepare(plan.run_of_case(combination, &cases, 0, 0).0)?;
+    Ok(TypicalRun {
+        length: usual_length(&cell),
+        runs: runs.sum::<u64>() as f64 * (plan.combinations() * sides) as f64,
+        cell,
     })
 }
 

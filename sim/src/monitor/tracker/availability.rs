@@ -160,10 +160,8 @@ impl Tracker {
 
     /// Whether a partition has producers, and `holds` is true for the index of each.
     fn all_producers(&self, partition: PartitionIndex, holds: impl Fn(usize) -> bool) -> bool {
-        let mut producers = (0..self.written_partitions.len())
-            .filter(|&producer| self.written_partitions[producer].contains(&partition.0))
-            .peekable();
-        producers.peek().is_some() && producers.all(holds)
+        let producers = &self.writers[partition.index()];
+        !producers.is_empty() && producers.iter().all(|&producer| holds(producer as usize))
     }
 
     /// The leader that clients can reach, or the reason why there is none.

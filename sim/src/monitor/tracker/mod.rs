@@ -60,6 +60,8 @@ pub(crate) struct Tracker {
     pub(super) ids: Vec<i32>,
     /// The partitions that each producer writes to.
     pub(super) written_partitions: Vec<Range<u32>>,
+    /// The producers of each partition.
+    writers: Vec<Vec<u32>>,
     /// The number of consumers of applications. Those of mirrors have the higher indices.
     application_consumers: u32,
     /// See [`ClusterSpec::outage_threshold`].
@@ -94,7 +96,14 @@ pub(crate) struct Tracker {
 impl Tracker {
     pub(super) fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
         let leaders = first_leaders(config, brokers);
+        let mut writers = vec![Vec::new(); config.partitions.len()];
+        for producer in 0..spec.producers.len() as u32 {
+            for partition in spec.partitions_written_by(producer) {
+                writers[partition as usize].push(producer);
+            }
+        }
         Tracker {
+            writers,
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             written_partitions: (0..spec.producers.len() as u32)
                 .map(|id| spec.partitions_written_by(id))

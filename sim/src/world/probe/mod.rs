@@ -123,6 +123,12 @@ impl Cluster {
         self.probe = Some(probe);
     }
 
+    /// Whether the probe has read the end of each wait.
+    pub(crate) fn has_probed_all(&self) -> bool {
+        let mut watches = self.probe.iter().flat_map(|probe| &probe.watches);
+        watches.all(|(_, spans)| spans.is_closed())
+    }
+
     /// Returns the waits with their spans, in their order.
     pub(crate) fn detach_probe(&mut self) -> Vec<Wait> {
         let Some(mut probe) = self.probe.take() else {

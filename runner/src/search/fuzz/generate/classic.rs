@@ -103,13 +103,32 @@ impl Generator {
         let seed = seed & i64::MAX as u64;
         // No classic run is shorter than the one without a fault.
         let length = self.duration(&[], self.template.partition_packets, &spec);
-        let aims = aims(&spec, &Sends::of(&spec, length, seed, keep_going));
-        let context = self.fault_context(&spec, None);
+        let sends = Sends::of(&spec, length, seed, keep_going);
+        Ok(self.sequences(&spec, &sends, keep_going))
+    }
 
-        let sequences = CLASSICS
-            .into_iter()
-            .map(|(name, steps)| self.sequence(name, steps, &aims, &context, keep_going));
-        Ok(sequences.collect())
+    /// Returns about the number of scenarios of [`Self::classics`], without a simulation.
+    pub(crate) fn classic_count(&self) -> Result<usize, LoadError> {
+        if self.has_random_cluster() {
+            return Ok(0);
+        }
+        let spec = self.base.cluster_spec(&self.profile)?;
+        let sequences = self.sequences(&spec, &vec![None; spec.producers.len()], &|| true);
+        Ok(sequences
+            .iter()
+            .map(|sequence| sequence.scenarios.len())
+            .sum())
+    }
+
+    fn sequences(
+        &self,
+        spec: &ClusterSpec,
+        sends: &[Option<SentRecords>],
+        keep_going: &dyn Fn() -> bool,
+    ) -> Vec<Sequence> {
+        let (aims, context) = (aims(spec, sends), self.fault_context(spec, None));
+        let sequence = |(name, steps)| self.sequence(name, steps, &aims, &context, keep_going);
+        CLASSICS.into_iter().map(sequence).collect()
     }
 
     /// Builds a whole scenario of a sequence, for a simulation with `seed`.

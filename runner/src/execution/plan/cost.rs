@@ -1,0 +1,165 @@
+//! Counts the work of a plan, to refuse one that is too large, and to estimate its time.
+//!
+//! The count is in the [steps](isrlab_scenarios::Scenario::steps) of runs, so a refusal does not depend on the machine.
+//! A step takes 0.4 to 10 µs, so an estimate times the start of a few runs instead.
+
+use std::time::{Duration, Instant};
+
+use isrlab_sim::engine::{SimDuration, SimTime};
+
+use super::{Cell, Mode, Plan};
+use crate::execution::panic::catch_panic;
+use crate::search::{fuzz, worst};
+use crate::{RunError, run_unobserved};
+
+/// The most steps of a command. A thousand cores need at least a day for them.
+const STEPS_MAX: f64 = 2.5e14;
+/// The steps of starting and judging a run.
+const RUN_STEPS: f64 = 200.0;
+/// No step was seen to take more seconds.
+const STEP_SECONDS_MAX: f64 = 20e-6;
+/// Shorter work gets no estimate. This is a third of a minute, because an estimate can be three times too low.
+const LONG_SECONDS: f64 = 20.0;
+/// The timing takes this share of the longest time that the steps can need, up to [`TIMING_MAX`].
+const TIMING_SHARE: f64 = 0.001;
+const TIMING_MAX: Duration = Duration::from_millis(400);
+/// About the runs that `--find` needs for one threshold.
+const THRESHOLD_RUNS: f64 = 100.0;
+
+/// A cell that stands for many runs.
+pub(crate) struct TypicalRun {
+    pub cell: Cell,
+    /// The virtual time after which such a run usually ends.
+    pub length: SimDuration,
+    /// The number of runs, if all cells of the plan were like this one.
+    pub runs: f64,
+}
+
+impl TypicalRun {
+    fn steps(&self) -> f64 {
+        let spec = &self.cell.spec;
+        let share = self.length.as_nanos() as f64 / spec.duration.as_nanos() as f64;
+        self.runs * (RUN_STEPS + share * self.cell.scenario.steps(spec))
+    }
+
+    /// Simulates for the time `limit`, and returns the seconds of one run; `None` if it cannot run.
+    fn time(&self, limit: Duration) -> Option<f64> {
+        let started = Instant::now();
+        // The start of a run is not typical, so its speed is that of the second half of the time.
+        let mut halfway = (Duration::ZERO, SimTime::ZERO);
+        let mut latest = halfway;
+        let mut finished = 0;
+        while started.elapsed() < limit {
+            let keep_going = &mut |now| {
+                latest = (started.elapsed(), now);
+                if latest.0 < limit / 2 {
+                    halfway = latest;
+                }
+                // A first run goes on until its speed is known.
+                latest.0 < limit || (finished == 0 && now <= halfway.1 && latest.0 < limit * 2)
+            };
+            match catch_panic(|| run_unobserved(&self.cell, finished, keep_going))
+                .ok()?
+                .ok()?
+            {
+                Some(_) => finished += 1,
+                None if finished > 0 => {
+                    return Some(started.elapsed().as_secs_f64() / (finished as f64 + 0.5));
+                }
+                None => {
+                    let simulated = (latest.1 - halfway.1).as_nanos().max(1) as f64;
+                    let left = self.length.as_nanos().saturating_sub(latest.1.as_nanos()) as f64;
+                    return Some(
+                        latest.0.as_secs_f64()
+                            + (latest.0 - halfway.0).as_secs_f64() * left / simulated,
+                    );
+                }
+            }
+        }
+        Some(started.elapsed().as_secs_f64() / finished.max(1) as f64)
+    }
+}
+
+impl Plan {
+    /// Returns a typical run of the first and of the last cell. It leaves out an invalid one.
+    fn typical_runs(&self) -> Vec<TypicalRun> {
+        let typical = |number| {
+            let cells = self.combinations() as f64;
+            let runs = match self.mode {
+                Mode::Worst(_) => return worst::typical_run(self, number).ok(),
+                Mode::Fuzz(_) => return fuzz::typical_run(self, number).ok(),
+                Mode::Find(_) => self.first_cells().count() as f64 * THRESHOLD_RUNS,
+                Mode::FurtherSeeds(seeds) => cells * seeds.count as f64,
+                Mode::Replay | Mode::Sweep | Mode::Reproduce => self.runs() as f64,
+            };
+            let cell = self.prepare(number).ok()?;
+            Some(TypicalRun {
+                length: cell.spec.duration,
+                cell,
+                runs,
+            })
+        };
+        let last = Some(self.cells() - 1).filter(|&last| last > 0);
+        [0].into_iter().chain(last).filter_map(typical).collect()
+    }
+
+    /// Returns the [typical runs](Self::typical_runs) and the steps of the plan, unless it has too much work.
+    pub(super) fn checked_work(&self) -> Result<(Vec<TypicalRun>, f64), RunError> {
+        let typical = self.typical_runs();
+        let mean = |value: fn(&TypicalRun) -> f64| {
+            typical.iter().map(value).sum::<f64>() / typical.len().max(1) as f64
+        };
+        let (runs, steps) = (mean(|run| run.runs), mean(TypicalRun::steps));
+        let fewer = "use fewer seeds or values";
+        if matches!(self.mode, Mode::Worst(_)) && runs > worst::RUNS_MAX as f64 {
+            return Err(RunError::refused(format!(
+                "the search has about {:.0} million runs, whose results would all stay in memory\n  \
+                 accepted: at most {} million; {fewer}, or fewer kinds in fuzz.kinds",
+                runs / 1e6,
+                worst::RUNS_MAX / 1_000_000
+            )));
+        }
+        if steps > STEPS_MAX {
+            return Err(RunError::refused(format!(
+                "the command has {runs:.0} runs, with about {:.0} trillion steps in all\n  \
+                 accepted: at most {:.0} trillion, for which 1,000 cores need a day or more; {fewer}, a shorter duration, or --reduce",
+                steps / 1e12,
+                STEPS_MAX / 1e12
+            )));
+        }
+        Ok((typical, steps))
+    }
+
+    /// Estimates the CPU seconds of all runs on this machine; `None` for short work. It takes under half a second.
+    ///
+    /// # Errors
+    /// If an option is invalid, or the plan has too much work.
+    pub fn long_time(&self) -> Result<Option<f64>, RunError> {
+        Ok(self
+            .time(LONG_SECONDS)?
+            .filter(|&seconds| seconds >= LONG_SECONDS))
+    }
+
+    /// Like [`Self::long_time`] for the plan with `--reduce`, however short it is; `None` if that changes nothing.
+    pub fn reduced_time(&self) -> Option<f64> {
+        let plan = self.clone().into_reduced().ok()?;
+        plan.reduction().filter(|_| !self.scenario.is_reduced())?;
+        plan.time(0.0).ok()?
+    }
+
+    /// Times the typical runs, unless the steps cannot take `seconds_min`.
+    fn time(&self, seconds_min: f64) -> Result<Option<f64>, RunError> {
+        self.check_options()?;
+        let (typical, steps) = self.checked_work()?;
+        let longest = steps * STEP_SECONDS_MAX;
+        if longest < seconds_min || typical.is_empty() {
+            return Ok(None);
+        }
+        let share = (longest.max(LONG_SECONDS) * TIMING_SHARE).min(TIMING_MAX.as_secs_f64());
+        let limit = Duration::from_secs_f64(share / typical.len() as f64);
+        let times = typical
+            .iter()
+            .map(|run| Some(run.runs * run.time(limit)? / typical.len() as f64));
+        Ok(times.sum())
+    }
+}

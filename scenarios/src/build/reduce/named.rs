@@ -1,0 +1,203 @@
+//! Finds the topics, partitions and clients that a small copy must keep, because the scenario names them.
+
+use std::collections::HashMap;
+
+use isrlab_sim::spec::{FaultEffect, OperatorCommand};
+use itertools::{Itertools, chain};
+
+use crate::build::Blueprint;
+use crate::document::Location;
+use crate::file::part::ScenarioPart;
+use crate::file::{ArrivalKind, BrokerRef, Node, Partitioner, Producer, ScenarioFile};
+
+/// As a number of partitions or clones: all of them, with their full load.
+pub(super) const WHOLE: usize = usize::MAX;
+
+/// The tables that must stay, each with the number of its partitions or clones that must.
+#[derive(Default)]
+pub(super) struct Named<'a> {
+    pub topics: HashMap<usize, usize>,
+    pub clients: HashMap<&'a str, usize>,
+}
+
+impl<'a> Named<'a> {
+    fn topic(&mut self, index: usize, partitions: usize) {
+        let most = self.topics.entry(index).or_default();
+        *most = partitions.max(*most);
+    }
+
+    fn client(&mut self, name: &'a str, clones: usize) {
+        let most = self.clients.entry(name).or_default();
+        *most = clones.max(*most);
+    }
+
+    /// Adds a name that is either a table's, or that of one of its clones.
+    fn client_or_clone(&mut self, name: &'a str) {
+        self.client(name, 1);
+        if let Some((table, count)) = numbered(name) {
+            self.client(table, count);
+        }
+    }
+}
+
+/// Splits `orders-2` into `orders`, and the 3 partitions or clones that it needs.
+fn numbered(name: &str) -> Option<(&str, usize)> {
+    let (table, number) = name.rsplit_once('-')?;
+    Some((table, number.parse::<usize>().ok()?.saturating_add(1)))
+}
+
+fn is_recorded(table: &Producer) -> bool {
+    let arrivals = table.arrivals.as_ref();
+    arrivals.is_some_and(|arrivals| arrivals.kind == Some(ArrivalKind::Recorded))
+}
+
+impl Blueprint {
+    /// Says which tables no copy can make smaller, and why.
+    pub(crate) fn irreducible(&self) -> Vec<String> {
+        let recorded = self
+            .file
+            .producers
+            .iter()
+            .filter(|table| is_recorded(table));
+        let recorded =
+            recorded.map(|table| format!("the recorded load of producer {}", table.name));
+        let topics = self.whole_topics().map(|(index, reason)| {
+            let name = &self.topics[index].name;
+            format!("all partitions of topic {name}, which {reason}")
+        });
+        recorded.chain(topics).unique().collect()
+    }
+
+    /// Returns the topics whose partitions all matter, each with the reason.
+    fn whole_topics(&self) -> impl Iterator<Item = (usize, &'static str)> {
+        let copies = self
+            .lag
+            .mirrors
+            .iter()
+            .flat_map(|mirror| &mirror.partitions);
+        let mirrored = copies.flat_map(|(source, target)| [source.0, target.0]);
+        let throttled = self.file.topics.iter().positions(|table| {
+            let lists = chain!(
+                &table.leader_throttled_replicas,
+                &table.follower_throttled_replicas
+            );
+            lists.into_iter().any(|list| list.contains(':'))
+        });
+        chain!(
+            mirrored
+                .unique()
+                .map(|topic| (topic, "a mirror reads or writes")),
+            self.lag
+                .share_groups
+                .iter()
+                .map(|group| (group.topic, "a share group reads")),
+            throttled.map(|topic| (topic, "lists its throttled replicas")),
+        )
+    }
+
+    /// Returns the index of the topic of a valid table.
+    pub(super) fn topic_of(&self, name: Option<&str>) -> Option<usize> {
+        name.map_or(Some(0), |name| self.topic_indexes.get(name).copied())
+    }
+
+    /// Collects what must stay. That includes the tables of the files `like`, and the sizes and rates that are varied.
+    pub(super) fn named<'a>(
+        &'a self,
+        like: &[&'a ScenarioFile],
+        is_varied: &dyn Fn(&Location) -> bool,
+    ) -> Named<'a> {
+        let mut named = Named::default();
+        let file = &self.file;
+        let mut partitions: Vec<(Option<&str>, usize)> = Vec::new();
+        let has_varied = |at: &Location, keys: &[&str]| {
+            keys.iter()
+                .any(|key| at.has(key) && is_varied(at.entry(key)))
+        };
+
+        for (table, fault) in file.faults.iter().zip(&self.faults) {
+            if table.topic.is_some() || table.partition.is_some() {
+                partitions.push((table.topic.as_deref(), table.partition.unwrap_or(0) + 1));
+            }
+            if let Some(BrokerRef::LeaderOf { topic, partition }) = &table.broker {
+                partitions.push((Some(topic), partition + 1));
+            }
+            if let (Some(_), FaultEffect::Admin(OperatorCommand::Reassign(plan))) =
+                (&table.file, &fault.effect)
+            {
+                plan.targets
+                    .keys()
+                    .for_each(|&(topic, number)| named.topic(topic, number + 1));
+            }
+            for node in chain!(&table.from, &table.to) {
+                if let Node::Client(name) = node {
+                    named.client_or_clone(name);
+                }
+            }
+        }
+        let of_faults = file.faults.iter().flat_map(|table| &table.client_producer);
+        for name in of_faults.chain(file.links.values().flat_map(|table| &table.client_producer)) {
+            named.client_or_clone(name);
+        }
+        for (part, _) in self
+            .expectations
+            .iter()
+            .flat_map(|expectation| &expectation.named_part)
+        {
+            match part {
+                ScenarioPart::Topic(name) => partitions.push((Some(name), 1)),
+                ScenarioPart::Partition(name) => {
+                    partitions.extend(numbered(name).map(|(topic, count)| (Some(topic), count)))
+                }
+                ScenarioPart::Producer(name) => named.client_or_clone(name),
+                ScenarioPart::Fault(_) | ScenarioPart::Producers | ScenarioPart::Readers => {}
+            }
+        }
+
+        for (table, at) in self.root.zip("producer", &file.producers) {
+            if let Some(Partitioner::Fixed(number)) = table.partition {
+                partitions.push((table.topic.as_deref(), number + 1));
+                named.client(&table.name, 1);
+            }
+            if is_recorded(table)
+                || has_varied(
+                    at,
+                    &["rate", "arrivals", "count", "records", "record.bytes"],
+                )
+            {
+                named.client(&table.name, WHOLE);
+            }
+        }
+        for (table, at) in self.root.zip("consumer", &file.consumers) {
+            if table.partition.is_some() || has_varied(at, &["rate"]) {
+                partitions.push((table.topic.as_deref(), table.partition.unwrap_or(0) + 1));
+                named.client(&table.name, 1);
+            }
+        }
+        for (table, at) in self.root.zip("topic", &file.topics) {
+            if has_varied(at, &["partitions", "size"]) {
+                partitions.push((Some(&table.name), WHOLE));
+            }
+            // One such list changes the default of all other topics.
+            if table.leader_throttled_replicas.is_some()
+                || table.follower_throttled_replicas.is_some()
+            {
+                partitions.push((Some(&table.name), 1));
+            }
+        }
+
+        for other in like {
+            partitions.extend(other.topics.iter().map(|table| (Some(&*table.name), 1)));
+            let producers = other.producers.iter().map(|table| &table.name);
+            chain!(producers, other.consumers.iter().map(|table| &table.name))
+                .for_each(|name| named.client(name, 1));
+        }
+        let partitions = partitions
+            .into_iter()
+            .filter_map(|(name, count)| Some((self.topic_of(name)?, count)));
+        for (topic, count) in partitions.chain(self.whole_topics().map(|(topic, _)| (topic, WHOLE)))
+        {
+            named.topic(topic, count);
+        }
+        named
+    }
+}
