@@ -9,7 +9,7 @@ use isrlab_sim::spec::{
 use isrlab_sim::summary::{MetricId, RunSummary};
 use itertools::Itertools;
 
-use crate::{Cell, CheckId, Observation};
+use crate::{Cell, CheckId, Mode, Observation, Plan};
 
 /// Observes each simplification that a run depends on.
 pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation> {
@@ -82,11 +82,15 @@ pub(crate) fn observations(cell: &Cell, summary: &RunSummary) -> Vec<Observation
 }
 
 /// Observes that a command has run a small copy of the cluster.
-pub(super) fn full_load() -> Observation {
+pub(super) fn full_load(plan: &Plan) -> Observation {
+    let mut reason = "A light load cannot show a full buffer or a saturated link, and counts of records are those of the small copy.".to_owned();
+    if matches!(plan.mode, Mode::Worst(_) | Mode::Fuzz(_)) {
+        reason += " Saved scenarios have the full cluster, so their replay takes longer and has other numbers.";
+    }
     observation(
         Simplification::FullLoad,
         "the full load",
-        "A light load cannot show a full buffer or a saturated link, and counts of records are those of the small copy.",
+        &reason,
         Some("the command without --reduce"),
     )
 }

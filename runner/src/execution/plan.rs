@@ -284,8 +284,8 @@ impl Plan {
             let mut baseline = None;
             if let Some(old) = &faults.baseline {
                 let scenario = old.plan.scenario.reduced(&[&self.scenario])?;
-                self.scenario = self.scenario.reduced(&[&self.scenario, &scenario])?;
-                baseline = Some(old.with_scenario(scenario.reduced(&[&self.scenario, &scenario])?));
+                self.scenario = self.scenario.reduced(&[&scenario])?;
+                baseline = Some(old.with_scenario(scenario));
             }
             self.mode = Mode::Worst(FaultDimension::new(
                 faults.faults_max,

@@ -527,7 +527,7 @@ impl PlanResults {
         }];
         seen.extend(untested);
         if plan.reduction().is_some() {
-            let missing = super::not_simulated::full_load();
+            let missing = super::not_simulated::full_load(plan);
             self.not_simulated
                 .insert(format!("{}. {}", missing.name, missing.evidence));
             seen.push(missing);

@@ -209,7 +209,7 @@ impl Scenario {
             ..scenario?
         };
         match self.is_reduced() {
-            true => scenario.reduced(&[self]),
+            true => scenario.reduced(&[]),
             false => Ok(scenario),
         }
     }

@@ -7,10 +7,9 @@ use serde::Serialize;
 
 use super::Scenario;
 use crate::build::{ClusterSize, Origin};
-use crate::document::{Location, ScenarioDocument};
+use crate::document::ScenarioDocument;
 use crate::file::{Producer, ScenarioFile};
 use crate::text::diagnostic::LoadError;
-use crate::text::layer::LayerKind;
 
 /// What a [small copy](Scenario::reduced) has kept.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -29,15 +28,11 @@ impl Scenario {
     /// If the copy is invalid.
     pub fn reduced(&self, like: &[&Scenario]) -> Result<Scenario, LoadError> {
         let full = self.full();
-        let is_varied = |at: &Location| {
-            let mut spans = at.override_spans().into_iter();
-            spans.any(|span| full.input.sources.layer(span).kind == LayerKind::Vary)
-        };
         let like: Vec<_> = like.iter().map(|scenario| scenario.file()).collect();
         let mut copy = full.clone();
         copy.cells = Default::default();
 
-        if let Some((file, root)) = full.blueprint.reduce(&like, &is_varied) {
+        if let Some((file, root)) = full.blueprint.reduce(&like, &full.input.sources) {
             let origin = match full.is_demonstration() {
                 true => Origin::BuiltIn {
                     is_changed: true,

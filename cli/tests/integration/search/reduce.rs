@@ -174,6 +174,37 @@ fn a_copy_keeps_what_the_scenario_names() {
 }
 
 #[test]
+fn a_copy_has_the_largest_records_and_a_producer_with_the_light_rate() {
+    let named = cluster("link.far = { client.producer = 'p2', latency = '9ms' }");
+    let large = named.replace(
+        "topic = 't5'\nrate = '50/s'\nrecord.bytes = 4000",
+        "topic = 't5'\nrate = '1/s'\nrecord.bytes = 9000",
+    );
+    let [_, copy] = reduce(&large);
+    assert_eq!(
+        Vec::from_iter(copy.producers.iter().map(|producer| &*producer.name)),
+        ["p0", "p2", "p3", "p5"]
+    );
+}
+
+#[test]
+fn a_copy_has_a_partition_between_the_brokers_of_a_fault() {
+    let followers = |spec: &ClusterSpec| {
+        let led = spec
+            .partitions()
+            .filter(|partition| partition.replicas[0] == 1);
+        BTreeSet::from_iter(led.flat_map(|partition| partition.replicas[1..].to_vec()))
+    };
+    let text = |more: &str| cluster(more).replace("brokers = 6", "brokers = 12");
+    let [full, copy] = reduce(&text("")).each_ref().map(followers);
+    let id = full.difference(&copy).next().unwrap();
+    let fault = format!(
+        "fault = [{{ name = 'f', kind = 'lag-timeout', broker = 1, follower = {id}, at = '5s' }}]"
+    );
+    assert!(followers(&reduce(&text(&fault))[1]).contains(id));
+}
+
+#[test]
 fn each_kind_of_load_gets_light_and_a_recorded_one_stays() {
     let with_load = |load: &str| cluster("").replace("rate = '50/s'", load);
     for load in [
@@ -304,6 +335,44 @@ fn a_varied_rate_stays() {
 }
 
 #[test]
+fn each_cell_has_the_same_copy_and_a_command_that_repeats_it() {
+    let lab = Lab::new();
+    lab.write(
+        "c.toml",
+        cluster(&format!("{CRASH}\n{}", limit(5))).replace("rate =", "acks = 'all'\nrate ="),
+    );
+    for vary in ["producer.p2.acks=all,1", "producer.p3.rate=20/s,21/s"] {
+        let results = run(
+            &lab,
+            &format!("sweep c.toml --reduce --seeds 1 --vary {vary} --out s --force"),
+            1,
+        );
+        let producers = lab.rows("s/producers.csv");
+        let (first, second) = producers.split_at(producers.len() / 2);
+        assert!(
+            first
+                .iter()
+                .map(|row| &row["producer"])
+                .eq(second.iter().map(|row| &row["producer"]))
+        );
+
+        let limit = total(&results, "limit");
+        let repeated = lab
+            .run_line(&format!(
+                "{} --no-files --format json",
+                limit["command"].as_str().unwrap()
+            ))
+            .json();
+        assert_eq!(
+            total(&repeated, "limit")["check"]["measurement"]["value"]
+                .as_f64()
+                .unwrap(),
+            limit["check"]["measurement"]["value"]
+        );
+    }
+}
+
+#[test]
 fn a_baseline_has_the_same_copy() {
     let lab = lab("");
     run(&lab, "worst c.toml --reduce --seeds 2 --out main", 0);
@@ -324,7 +393,8 @@ fn a_baseline_has_the_same_copy() {
 
 #[test]
 fn long_work_begins_with_an_estimate_and_then_shows_progress() {
-    let lab = lab(&limit(20));
+    let lab = Lab::new();
+    lab.write("c.toml", cluster(&limit(20)).replace("50/s", "20000/s"));
     for (command, advice) in [
         ("replay", "--seed 1"),
         ("sweep", "--on dask"),
@@ -334,8 +404,6 @@ fn long_work_begins_with_an_estimate_and_then_shows_progress() {
         let mut command = lab.command(&[
             command,
             "c.toml",
-            "--set",
-            "producer.*.rate=20000/s",
             "--duration",
             "5h",
             "--set",

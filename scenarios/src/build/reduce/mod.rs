@@ -21,6 +21,7 @@ use super::work::producer_tables;
 use crate::allow::check_names::CheckNames;
 use crate::document::Location;
 use crate::file::{Arrivals, Bytes, Consumer, Partitioner, Producer, Rate, ScenarioFile, Topic};
+use crate::text::source::Sources;
 
 /// A producer may send once a second to each partition, and at least this often.
 const SENDS_PER_SECOND_MIN: usize = 10;
@@ -34,12 +35,16 @@ pub struct ClusterSize {
     pub records_per_s: f64,
 }
 
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 enum Role<'a> {
     Leader(i32),
     Replica(i32),
     Racks(Vec<Option<&'a str>>),
     Client(&'a str, Option<&'a str>),
+    /// Among the clients of this kind. Large records can exceed a limit.
+    LargestRecords(&'a str),
+    /// Among the clients of this kind, up to the rate of the copy. Rare records can miss a fault.
+    HighestRate(&'a str),
 }
 
 /// A topic as it is in the copy, if it stays.
@@ -48,6 +53,8 @@ struct Candidate<'a> {
     partitions: usize,
     clients: Vec<String>,
     roles: HashSet<Role<'a>>,
+    /// The sizes and rates behind those roles that only the highest of a group has.
+    loads_max: HashMap<Role<'a>, u64>,
 }
 
 /// A `[[producer]]` or `[[consumer]]` table.
@@ -56,8 +63,9 @@ struct Client<'a> {
     /// Equal for tables that differ only in their names, topics, racks, sizes and rates.
     kind: String,
     rack: Option<&'a str>,
-    /// The size of a producer's records, and its sends per second.
-    load: (u32, u64),
+    /// 0 for a consumer, as is its rate.
+    record_bytes: u32,
+    sends_per_s: f64,
 }
 
 impl Blueprint {
@@ -70,7 +78,7 @@ impl Blueprint {
         }
     }
 
-    /// Returns the clients of each topic, the largest load first.
+    /// Returns the clients of each topic.
     fn clients_by_topic(&self) -> HashMap<usize, Vec<Client<'_>>> {
         let producers = producer_tables(self, &self.producers).map(|((table, _), spec)| {
             let pattern = |arrivals| Arrivals {
@@ -96,10 +104,8 @@ impl Blueprint {
                 name: &table.name,
                 kind: format!("{kind:?}"),
                 rack: table.client_rack.as_deref(),
-                load: (
-                    spec.record_bytes,
-                    (spec.arrivals.rate() * table.count.unwrap_or(1) as f64).to_bits(),
-                ),
+                record_bytes: spec.record_bytes,
+                sends_per_s: spec.arrivals.rate() * table.count.unwrap_or(1) as f64,
             };
             (spec.topic, client)
         });
@@ -115,104 +121,163 @@ impl Blueprint {
                 name: &table.name,
                 kind: format!("{kind:?}"),
                 rack: table.client_rack.as_deref(),
-                load: (0, 0),
+                record_bytes: 0,
+                sends_per_s: 0.0,
             };
             Some((self.topic_of(table.topic.as_deref())?, client))
         });
-        let all = producers
-            .chain(consumers)
-            .sorted_by_key(|(_, client)| Reverse(client.load));
-        all.into_group_map()
+        producers.chain(consumers).into_group_map()
+    }
+
+    /// Returns a topic with the fewest partitions and clients that have all its roles, and with all that are `named`.
+    fn candidate<'a>(
+        &'a self,
+        topic: usize,
+        clients: &'a [Client<'a>],
+        named: &Named<'_>,
+    ) -> Candidate<'a> {
+        let rack_of = |id: &i32| {
+            self.brokers[self.brokers.partition_point(|broker| broker.id < *id)]
+                .rack
+                .as_deref()
+        };
+        let partitions = &self.topics[topic].partitions;
+        let mut roles = HashSet::new();
+        let mut count = named
+            .topics
+            .get(&topic)
+            .copied()
+            .unwrap_or(0)
+            .min(partitions.len());
+        for (number, partition) in partitions.iter().enumerate() {
+            let ids = &partition.replicas;
+            let before = roles.len();
+            roles.insert(Role::Leader(ids[0]));
+            roles.insert(Role::Racks(ids.iter().map(rack_of).sorted().collect()));
+            roles.extend(ids.iter().copied().map(Role::Replica));
+            if roles.len() > before {
+                count = count.max(number + 1);
+            }
+        }
+
+        let (kept, others): (Vec<_>, Vec<_>) = clients
+            .iter()
+            .partition(|client| named.clients.contains_key(client.name));
+        let loads = |client: &&'a Client<'a>| {
+            let share = (client.sends_per_s / count.max(SENDS_PER_SECOND_MIN) as f64).min(1.0);
+            [
+                (
+                    Role::LargestRecords(&client.kind),
+                    client.record_bytes.into(),
+                ),
+                (Role::HighestRate(&client.kind), share.to_bits()),
+            ]
+        };
+        let loads_max = others.iter().flat_map(loads).into_grouping_map().max();
+        let needed = others.into_iter().filter(|client| {
+            let before = roles.len();
+            roles.insert(Role::Client(&client.kind, client.rack));
+            roles.extend(
+                loads(client)
+                    .into_iter()
+                    .filter_map(|(role, load)| (loads_max[&role] == load).then_some(role)),
+            );
+            roles.len() > before
+        });
+        let clients = needed
+            .chain(kept)
+            .map(|client| client.name.to_owned())
+            .collect();
+        Candidate {
+            topic,
+            partitions: count,
+            clients,
+            roles,
+            loads_max,
+        }
     }
 
     /// Returns the partitions that each remaining topic keeps, by its index, and the names of the remaining clients.
-    fn choose(&self, named: &Named<'_>) -> (HashMap<usize, usize>, HashSet<String>) {
+    fn choose(
+        &self,
+        named: &Named<'_>,
+        like: &[&ScenarioFile],
+    ) -> (HashMap<usize, usize>, HashSet<String>) {
         let by_topic = self.clients_by_topic();
-        let racks: HashMap<_, _> = self
-            .brokers
-            .iter()
-            .map(|broker| (broker.id, broker.rack.as_deref()))
-            .collect();
-        let clients_of = |topic| by_topic.get(&topic).map_or(&[][..], Vec::as_slice);
-        let is_named = |client: &Client<'_>| named.clients.contains_key(client.name);
-        let must_stay =
-            |topic| named.topics.contains_key(&topic) || clients_of(topic).iter().any(is_named);
-
-        // Large records can exceed a limit, and a wide topic has many roles.
-        let order = (0..self.topics.len()).sorted_by_key(|&topic| {
-            let record_bytes = clients_of(topic).first().map(|client| client.load.0);
-            Reverse((
-                must_stay(topic),
-                record_bytes,
-                self.topics[topic].partitions.len(),
-            ))
-        });
         let mut groups: HashMap<_, Vec<Candidate<'_>>> = HashMap::new();
-        // A scenario needs a topic, even if it has no client.
-        let is_only = |topic| by_topic.is_empty() && topic == 0;
-        for topic in order
-            .filter(|&topic| must_stay(topic) || !clients_of(topic).is_empty() || is_only(topic))
-        {
-            let mut roles = HashSet::new();
-            let mut count = named.topics.get(&topic).copied().unwrap_or(0);
-            let partitions = &self.topics[topic].partitions;
-            for (number, partition) in partitions.iter().enumerate() {
-                let ids = &partition.replicas;
-                let before = roles.len();
-                roles.insert(Role::Leader(ids[0]));
-                roles.insert(Role::Racks(
-                    ids.iter().map(|id| racks[id]).sorted().collect(),
-                ));
-                roles.extend(ids.iter().copied().map(Role::Replica));
-                if roles.len() > before {
-                    count = count.max(number + 1);
-                }
-            }
-            let own = clients_of(topic)
-                .iter()
-                .sorted_by_key(|client| !is_named(client));
-            let own = own.filter(|client| {
-                roles.insert(Role::Client(&client.kind, client.rack)) || is_named(client)
-            });
-            let clients = own.map(|client| client.name.to_owned()).collect();
-
+        for (topic, table) in self.file.topics.iter().enumerate() {
+            let clients = by_topic.get(&topic).map_or(&[][..], Vec::as_slice);
+            // A scenario needs a topic, even if it has no client.
+            let is_named = named.topics.contains_key(&topic)
+                || clients
+                    .iter()
+                    .any(|client| named.clients.contains_key(client.name))
+                || (by_topic.is_empty() && topic == 0);
             let settings = Topic {
-                name: String::new(),
+                // A named topic stands for no other, so the rest of the copy does not depend on its varied keys.
+                name: if is_named {
+                    table.name.clone()
+                } else {
+                    String::new()
+                },
                 partitions: None,
                 replication_factor: None,
                 replicas: Vec::new(),
                 record_bytes: None,
-                size: self.file.topics[topic].size.map(|_| Bytes(0)),
-                ..self.file.topics[topic].clone()
+                size: table.size.map(|_| Bytes(0)),
+                ..table.clone()
             };
-            let kinds: BTreeSet<_> = clients_of(topic)
-                .iter()
-                .map(|client| &client.kind)
-                .collect();
-            let group = groups.entry((format!("{settings:?}"), kinds)).or_default();
-            group.push(Candidate {
-                topic,
-                partitions: count.min(partitions.len()),
-                clients,
-                roles,
-            });
+            let kinds: BTreeSet<_> = clients.iter().map(|client| &client.kind).collect();
+            if is_named || !clients.is_empty() {
+                groups
+                    .entry((format!("{settings:?}"), kinds))
+                    .or_default()
+                    .push(self.candidate(topic, clients, named));
+            }
         }
 
-        // The first topic of a group stays. From the last on, a topic goes if the remaining ones have all its roles.
-        let (mut topics, mut clients) = (HashMap::new(), HashSet::new());
-        for group in groups.values() {
+        let other_topics: HashSet<_> = like
+            .iter()
+            .flat_map(|file| &file.topics)
+            .map(|table| &table.name)
+            .collect();
+        let other_producers = like
+            .iter()
+            .flat_map(|file| &file.producers)
+            .map(|table| table.name.clone());
+        let other_consumers = like
+            .iter()
+            .flat_map(|file| &file.consumers)
+            .map(|table| table.name.clone());
+        let mut clients: HashSet<_> = other_producers.chain(other_consumers).collect();
+        let mut topics = HashMap::new();
+        for mut group in groups.into_values() {
+            let loads = group
+                .iter()
+                .flat_map(|candidate| candidate.loads_max.clone());
+            let loads_max = loads.into_grouping_map().max();
+            for Candidate {
+                roles,
+                loads_max: own,
+                ..
+            } in &mut group
+            {
+                roles.retain(|role| own.get(role) == loads_max.get(role));
+            }
+
+            // A topic goes if the remaining ones have all its roles. A wide one has many, so it comes last.
             let mut counts = group.iter().flat_map(|candidate| &candidate.roles).counts();
-            for (position, candidate) in group.iter().enumerate().rev() {
-                if position == 0
-                    || must_stay(candidate.topic)
-                    || candidate.roles.iter().any(|role| counts[role] == 1)
-                {
+            for candidate in group
+                .iter()
+                .sorted_by_key(|candidate| (candidate.partitions, Reverse(candidate.topic)))
+            {
+                let is_needed = candidate.roles.iter().any(|role| counts[role] == 1);
+                for role in candidate.roles.iter().filter(|_| !is_needed) {
+                    counts.entry(role).and_modify(|count| *count -= 1);
+                }
+                if is_needed || other_topics.contains(&self.topics[candidate.topic].name) {
                     topics.insert(candidate.topic, candidate.partitions);
                     clients.extend(candidate.clients.iter().cloned());
-                } else {
-                    for role in &candidate.roles {
-                        counts.entry(role).and_modify(|count| *count -= 1);
-                    }
                 }
             }
         }
@@ -221,14 +286,23 @@ impl Blueprint {
 
     /// Returns the file of the small copy, and the locations of its values; `None` if nothing can be smaller.
     ///
-    /// It also keeps the topics and clients of the files `like`. `is_varied` recognises the values of `--vary`.
+    /// It also keeps the topics and clients of the files `like`. `sources` are the layers of this file.
     pub(crate) fn reduce(
         &self,
         like: &[&ScenarioFile],
-        is_varied: &dyn Fn(&Location) -> bool,
+        sources: &Sources,
     ) -> Option<(ScenarioFile, Location)> {
-        let named = self.named(like, is_varied);
-        let (topics, clients) = self.choose(&named);
+        let named = self.named(sources);
+        let (topics, mut clients) = self.choose(&named, like);
+        // In a file of `like`, a client can have another topic.
+        for client in self
+            .clients_by_topic()
+            .iter()
+            .filter(|(topic, _)| !topics.contains_key(topic))
+            .flat_map(|(_, own)| own)
+        {
+            clients.remove(client.name);
+        }
         let (mut file, mut root) = (self.file.clone(), self.root.clone());
 
         for (table, (_, spec)) in file

@@ -2,13 +2,15 @@
 
 use std::collections::HashMap;
 
-use isrlab_sim::spec::{FaultEffect, OperatorCommand};
+use isrlab_sim::spec::PartitionSpec;
 use itertools::{Itertools, chain};
 
 use crate::build::Blueprint;
 use crate::document::Location;
 use crate::file::part::ScenarioPart;
-use crate::file::{ArrivalKind, BrokerRef, Node, Partitioner, Producer, ScenarioFile};
+use crate::file::{ArrivalKind, BrokerRef, Node, Partitioner, Producer};
+use crate::text::layer::Layer;
+use crate::text::source::Sources;
 
 /// As a number of partitions or clones: all of them, with their full load.
 pub(super) const WHOLE: usize = usize::MAX;
@@ -100,18 +102,34 @@ impl Blueprint {
         name.map_or(Some(0), |name| self.topic_indexes.get(name).copied())
     }
 
-    /// Collects what must stay. That includes the tables of the files `like`, and the sizes and rates that are varied.
-    pub(super) fn named<'a>(
-        &'a self,
-        like: &[&'a ScenarioFile],
-        is_varied: &dyn Fn(&Location) -> bool,
-    ) -> Named<'a> {
+    /// Collects what must stay. That includes what `--set` and `--vary` name in `sources`, and their sizes and rates.
+    pub(super) fn named(&self, sources: &Sources) -> Named<'_> {
         let mut named = Named::default();
         let file = &self.file;
         let mut partitions: Vec<(Option<&str>, usize)> = Vec::new();
-        let has_varied = |at: &Location, keys: &[&str]| {
+        // Two sets of brokers between which a fault or a link lies.
+        let links = file.links.values();
+        let mut sides = links
+            .map(|link| [link.broker, link.client_broker].map(Vec::from_iter))
+            .collect_vec();
+        let options = |at: &Location| {
+            let layers = at
+                .override_spans()
+                .into_iter()
+                .map(|span| sources.layer(span));
+            layers
+                .filter(|layer| layer.kind.is_set_or_vary())
+                .filter_map(Layer::key)
+                .collect_vec()
+        };
+        let has_option = |at: &Location, keys: &[&str]| {
             keys.iter()
-                .any(|key| at.has(key) && is_varied(at.entry(key)))
+                .any(|key| at.has(key) && !options(at.entry(key)).is_empty())
+        };
+        let is_in_option = |at: &Location, name: &str| {
+            options(at)
+                .iter()
+                .any(|key| key.contains(&format!(".{name}.")))
         };
 
         for (table, fault) in file.faults.iter().zip(&self.faults) {
@@ -121,13 +139,28 @@ impl Blueprint {
             if let Some(BrokerRef::LeaderOf { topic, partition }) = &table.broker {
                 partitions.push((Some(topic), partition + 1));
             }
-            if let (Some(_), FaultEffect::Admin(OperatorCommand::Reassign(plan))) =
-                (&table.file, &fault.effect)
-            {
-                plan.targets
-                    .keys()
-                    .for_each(|&(topic, number)| named.topic(topic, number + 1));
+            if let Some(plan) = fault.effect.reassignment() {
+                // Without a file, the fault moves the partitions that there are, and needs one.
+                let needed = if table.file.is_some() { WHOLE } else { 1 };
+                for &(topic, number) in plan.targets.keys().take(needed) {
+                    named.topic(topic, number + 1);
+                }
             }
+            let id = match table.broker {
+                Some(BrokerRef::Id(id)) => Some(id),
+                _ => None,
+            };
+            let ids = |nodes: &[Node]| {
+                let ids = nodes.iter().filter_map(|node| match node {
+                    Node::Broker(id) => Some(*id),
+                    _ => None,
+                });
+                ids.collect_vec()
+            };
+            sides.push([
+                chain!(id, table.server_broker, ids(&table.from)).collect(),
+                chain!(table.follower, table.client_broker, ids(&table.to)).collect(),
+            ]);
             for node in chain!(&table.from, &table.to) {
                 if let Node::Client(name) = node {
                     named.client_or_clone(name);
@@ -158,8 +191,11 @@ impl Blueprint {
                 partitions.push((table.topic.as_deref(), number + 1));
                 named.client(&table.name, 1);
             }
+            if is_in_option(at, &table.name) {
+                named.client(&table.name, 1);
+            }
             if is_recorded(table)
-                || has_varied(
+                || has_option(
                     at,
                     &["rate", "arrivals", "count", "records", "record.bytes"],
                 )
@@ -168,28 +204,52 @@ impl Blueprint {
             }
         }
         for (table, at) in self.root.zip("consumer", &file.consumers) {
-            if table.partition.is_some() || has_varied(at, &["rate"]) {
+            if table.partition.is_some() || is_in_option(at, &table.name) {
                 partitions.push((table.topic.as_deref(), table.partition.unwrap_or(0) + 1));
                 named.client(&table.name, 1);
             }
         }
         for (table, at) in self.root.zip("topic", &file.topics) {
-            if has_varied(at, &["partitions", "size"]) {
+            if has_option(at, &["partitions", "size"]) {
                 partitions.push((Some(&table.name), WHOLE));
             }
             // One such list changes the default of all other topics.
-            if table.leader_throttled_replicas.is_some()
+            if is_in_option(at, &table.name)
+                || table.leader_throttled_replicas.is_some()
                 || table.follower_throttled_replicas.is_some()
             {
                 partitions.push((Some(&table.name), 1));
             }
         }
 
-        for other in like {
-            partitions.extend(other.topics.iter().map(|table| (Some(&*table.name), 1)));
-            let producers = other.producers.iter().map(|table| &table.name);
-            chain!(producers, other.consumers.iter().map(|table| &table.name))
-                .for_each(|name| named.client(name, 1));
+        let written = self
+            .producers
+            .iter()
+            .map(|producer| producer.topic)
+            .unique()
+            .collect_vec();
+        for [one, other] in sides
+            .iter()
+            .filter(|sides| !sides.iter().any(Vec::is_empty))
+            .unique()
+        {
+            for (leaders, followers) in [(one, other), (other, one)] {
+                let is_between = |partition: &PartitionSpec| {
+                    leaders.contains(&partition.replicas[0])
+                        && partition.replicas[1..]
+                            .iter()
+                            .any(|id| followers.contains(id))
+                };
+                let firsts = written.iter().filter_map(|&topic| {
+                    Some((
+                        self.topics[topic].partitions.iter().position(is_between)?,
+                        topic,
+                    ))
+                });
+                if let Some((number, topic)) = firsts.min() {
+                    named.topic(topic, number + 1);
+                }
+            }
         }
         let partitions = partitions
             .into_iter()
