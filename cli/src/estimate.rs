@@ -26,13 +26,14 @@ pub(crate) fn announce(
     output: &OutputOptions,
     remote: &Remote,
 ) -> Result<(), RunError> {
+    let clock = || cpu_time::ThreadTime::now().as_duration();
     if !output.quiet
-        && let Some(seconds) = plan.long_time()?
+        && let Some(seconds) = plan.long_time(clock)?
     {
         output.note(&describe(
             plan,
             seconds,
-            plan.reduced_time(),
+            plan.reduced_time(clock),
             remote.on.is_some(),
         ));
     }
@@ -42,7 +43,7 @@ pub(crate) fn announce(
 fn describe(plan: &Plan, seconds: f64, reduced_seconds: Option<f64>, is_remote: bool) -> String {
     let mut advice = Vec::new();
     if let Some(reduced) = reduced_seconds.filter(|&reduced| reduced < seconds * SAVING_MIN) {
-        advice.push(format!("--reduce (about {})", cpu_time(reduced)));
+        advice.push(format!("--reduce (about {})", rounded(reduced)));
     }
     let (work, shorter) = match plan.mode {
         Mode::FurtherSeeds(seeds) => (
@@ -66,13 +67,13 @@ fn describe(plan: &Plan, seconds: f64, reduced_seconds: Option<f64>, is_remote: 
     }
     format!(
         "note: this {work} needs about {}. To shorten it: {}",
-        cpu_time(seconds),
+        rounded(seconds),
         advice.join("; ")
     )
 }
 
 /// Rounds to the largest unit of which there are about two, as in `7 CPU hours`.
-fn cpu_time(seconds: f64) -> String {
+fn rounded(seconds: f64) -> String {
     let (unit, length) = UNITS
         .into_iter()
         .find(|(_, length)| seconds >= 1.5 * length)

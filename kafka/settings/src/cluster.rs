@@ -26,6 +26,18 @@ struct StatedVersion {
     /// `None` if isrlab does not know the version.
     profile: Option<Profile>,
     place: String,
+    is_protocol: bool,
+}
+
+impl StatedVersion {
+    fn new(version: Option<KafkaVersion>, place: String) -> Self {
+        let profile = version.and_then(|version| Profile::covering(version, None));
+        StatedVersion {
+            profile,
+            place,
+            is_protocol: false,
+        }
+    }
 }
 
 /// A broker whose file names its rack.
@@ -101,7 +113,10 @@ impl StatedCluster {
         let Some(protocol) = section.entry(PROTOCOL).filter(is_chosen) else {
             return false;
         };
-        self.add_version(release_of(&protocol.value), protocol.place(file));
+        self.versions.push(StatedVersion {
+            is_protocol: true,
+            ..StatedVersion::new(release_of(&protocol.value), protocol.place(file))
+        });
         true
     }
 
@@ -131,8 +146,7 @@ impl StatedCluster {
 
     /// Records a version. `None` stands for a version that isrlab does not know.
     pub(super) fn add_version(&mut self, version: Option<KafkaVersion>, place: String) {
-        let profile = version.and_then(|version| Profile::covering(version, None));
-        self.versions.push(StatedVersion { profile, place });
+        self.versions.push(StatedVersion::new(version, place));
     }
 
     pub(super) fn add_elr(&mut self, elr: LoggedElr, place: String) {
@@ -176,8 +190,7 @@ impl StatedCluster {
 
     /// Reports a mismatch if `file` configures ZooKeeper and any of the `profiles` simulates KRaft, or the reverse.
     ///
-    /// The report suggests the profile for the brokers' release or `inter.broker.protocol.version`, or else the newest
-    /// profile with the file's kind of controller.
+    /// The report suggests the profile for the brokers' release, or else the newest profile with the file's kind of controller.
     fn other_controller(
         &self,
         has_zookeeper: bool,
@@ -194,6 +207,11 @@ impl StatedCluster {
             profile.controller.has_zookeeper() != has_zookeeper
         })?;
 
+        if self.has_zookeeper().is_none() {
+            let reason = "the files have nodes with ZooKeeper and nodes with KRaft, and a migration from ZooKeeper is not simulated";
+            return Some(UnusedSetting::overruled(name, file, reason));
+        }
+
         let suggested = match self.profile(Some(has_zookeeper)) {
             Some(profile) if profile.controller.has_zookeeper() == has_zookeeper => profile,
             _ => Profile::latest(
@@ -209,13 +227,15 @@ impl StatedCluster {
         Some(UnusedSetting::overruled(name, file, reason))
     }
 
-    /// Returns the profile of the first known version, with ZooKeeper if the files use it and the version has it.
+    /// Returns the profile of each known release.
+    fn releases(&self) -> impl Iterator<Item = &Profile> {
+        let releases = self.versions.iter().filter(|version| !version.is_protocol);
+        releases.filter_map(|version| version.profile.as_ref())
+    }
+
+    /// Returns the profile of the first known release, with ZooKeeper if the files use it and the version has it.
     fn profile(&self, has_zookeeper: Option<bool>) -> Option<Profile> {
-        let profile = self
-            .versions
-            .iter()
-            .find_map(|version| version.profile.as_ref())?;
-        Some(with_controller(profile, has_zookeeper))
+        Some(with_controller(self.releases().next()?, has_zookeeper))
     }
 
     /// Reports each version that none of the `simulated` profiles has.
@@ -228,10 +248,29 @@ impl StatedCluster {
         };
 
         let mut unused = Vec::new();
-        for StatedVersion { profile, place } in &self.versions {
+        // A protocol only says that the brokers are at least that new.
+        let is_pinned = |protocol: &Profile| {
+            self.releases()
+                .all(|release| release.version != protocol.version)
+                && simulated
+                    .iter()
+                    .any(|other| other.version > protocol.version)
+        };
+        for StatedVersion {
+            profile,
+            place,
+            is_protocol,
+        } in &self.versions
+        {
             let reason = match profile {
                 None => "it is not a version of Kafka that isrlab knows".to_owned(),
                 Some(profile) if is_simulated(profile) => continue,
+                Some(profile) if *is_protocol && is_pinned(profile) => format!(
+                    "{PROTOCOL} keeps newer brokers on an older protocol, which is not simulated"
+                ),
+                Some(_) if !self.releases().map(|release| release.version).all_equal() => {
+                    "the files name several versions, but all simulated nodes have one".to_owned()
+                }
                 Some(profile) => format!(
                     "the file names another version than {}; use --profile {}",
                     simulated

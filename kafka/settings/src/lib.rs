@@ -105,6 +105,7 @@ impl Properties {
         )?;
 
         resolve::check_retention(&files.nodes)?;
+        resolve::check_fetch_wait(&files.nodes)?;
         resolve::check_fixed_settings(&files.nodes, &mut files.account);
         let of_clients = resolve::client_values(&files.clients, &mut files.account)?;
 

@@ -303,6 +303,32 @@ pub(super) fn check_retention(nodes: &Nodes) -> Result<(), LoadError> {
     Ok(())
 }
 
+/// Fails if a node's fetches can wait for longer than its sockets (`KafkaConfig.validateValues`).
+pub(super) fn check_fetch_wait(nodes: &Nodes) -> Result<(), LoadError> {
+    const TIMEOUT: &str = "replica.socket.timeout.ms";
+    let millis = |text: &str| text.parse::<u64>().ok();
+    for node in &nodes.list {
+        let [wait, timeout] =
+            ["replica.fetch.wait.max.ms", TIMEOUT].map(|name| value_of(nodes, node, name));
+        let timeout = match timeout.source {
+            Source::Absent if !node.has_log => fixed_default(BROKER, TIMEOUT).and_then(millis),
+            _ => millis(&timeout.text),
+        };
+        if millis(&wait.text)
+            .zip(timeout)
+            .is_some_and(|(wait, timeout)| wait > timeout)
+        {
+            let message = format!("{} is above {TIMEOUT}, so Kafka does not start", wait.name);
+            return Err(error_at(
+                &wait.place,
+                &message,
+                "lower it, or raise that timeout",
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Compares the nodes' settings that are not simulated with their defaults, and adds the differing ones to `account`.
 pub(super) fn check_fixed_settings(nodes: &Nodes, account: &mut Account) {
     let mut values = nodes.cluster_defaults.iter().collect_vec();

@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 
 use isrlab_protocol::Profile;
+use isrlab_protocol::client::Stickiness;
 use isrlab_scenarios::file::{Fault, Node, Partitioner, ScenarioFile, SearchKind, SearchTarget};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::SimDuration;
@@ -78,15 +79,14 @@ impl Cases {
         let length = template::length_max(&limits);
         let own_start = base.file().faults.iter().map(|fault| fault.at.0).min();
         let mut starts = Starts::of(&spec, length, own_start);
-        // A sticky producer piles its records onto one partition, so it can also do more harm.
-        let has_sticky_turn = base
-            .cluster_spec(profile)?
-            .application_producers()
-            .iter()
-            .any(|producer| {
-                matches!(producer.partitioner, spec::Partitioner::Sticky(_))
-                    && spec.topics[producer.topic].partitions.len() > 1
-            });
+        // A sticky producer piles its records onto one partition, or comes to one for the first time during the fault.
+        // In a small copy every sticky producer is slow, so it stands only for one that is slow in the full cluster.
+        let full = base.full().cluster_spec(profile)?;
+        let has_sticky_turn = full.application_producers().iter().any(|producer| {
+            sticky_round_s(producer, &full).is_some_and(|round_s| {
+                base.reduction().is_none() || round_s * 1e3 > starts.times[0].as_millis() as f64
+            })
+        });
         if has_sticky_turn {
             starts.times.push(starts.times[0]);
         }
@@ -393,9 +393,13 @@ impl Cases {
     pub(crate) fn file(&self, case: &Case, like: &Cases) -> ScenarioFile {
         let mut file = self.template.clone();
         file.outage_threshold = like.template.outage_threshold;
-        for (producer, written) in file.producers.iter_mut().zip(&self.base.file().producers) {
-            if case.stays_sticky {
-                producer.partition = written.partition;
+        if case.stays_sticky {
+            let written = self.base.full().file().producers.iter();
+            let written: HashMap<_, _> = written
+                .map(|table| (&table.name, table.partition))
+                .collect();
+            for producer in &mut file.producers {
+                producer.partition = written[&producer.name];
             }
         }
         let length = like.length;
@@ -452,4 +456,21 @@ impl Cases {
         let taken = taking.filter_map(on).next();
         taken.or_else(elsewhere).cloned()
     }
+}
+
+/// Returns about the seconds in which a sticky producer comes to each of its several partitions; `None` for any other.
+fn sticky_round_s(producer: &spec::ProducerSpec, spec: &ClusterSpec) -> Option<f64> {
+    let partitions = spec.topics[producer.topic].partitions.len() as f64;
+    let sends_per_visit = match producer.partitioner {
+        spec::Partitioner::Sticky(_) if partitions < 2.0 => return None,
+        spec::Partitioner::Sticky(Stickiness::Bytes) => {
+            let send_bytes =
+                f64::from(producer.record_bytes) * f64::from(producer.records_per_arrival);
+            (f64::from(producer.settings.batch_size) / send_bytes).max(1.0)
+        }
+        spec::Partitioner::Sticky(_) => 1.0,
+        _ => return None,
+    };
+    // It draws the partitions at random, as in the coupon collector's problem.
+    Some(partitions * (1.0 + partitions.ln()) * sends_per_visit / producer.arrivals.rate())
 }

@@ -359,6 +359,11 @@ fn unknown_key(name: &str, span: SourceSpan, table_path: &str, allowed: &[&str])
     if name == "duration" && is_fault_with_length {
         return problem("unknown key").help("did you mean \"for\"?".to_owned());
     }
+    if name.ends_with("version") && allowed.contains(&"broker.rack") {
+        let help = "remove it; `compare` names the version of the whole cluster";
+        return problem("cannot differ: all simulated nodes have one version")
+            .help(help.to_owned());
+    }
     if name.contains("throttle") && is_reassignment {
         let help = "set leader.replication.throttled.rate and follower.replication.throttled.rate \
                     under [settings], or in a fault of kind \"throttle-change\"";

@@ -35,6 +35,7 @@ use isrlab_protocol::properties::Property;
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::event::{Cause, PartitionIndex};
 use isrlab_sim::history::PartitionViolation;
+use isrlab_sim::summary::metric::MetricUnit;
 use isrlab_sim::summary::metric::{Metric, MetricId, Premise};
 use isrlab_sim::summary::{ReadAt, RunSummary, Subset};
 pub use margin::Margin;
@@ -273,6 +274,17 @@ impl Expectation {
         };
         let (low, high) = metrics::limits(&condition.expression, metric);
         (low.is_finite() || high.is_finite()).then_some((low, high))
+    }
+
+    /// Whether it demands more than one of something, so that a small copy of the cluster could fail it wrongly.
+    pub(crate) fn needs_full_load(&self) -> bool {
+        let ExpectationTest::Metrics { condition, .. } = &self.check else {
+            return false;
+        };
+        condition.metrics().iter().any(|metric| {
+            !matches!(metric.unit, MetricUnit::Milliseconds | MetricUnit::Moment)
+                && metrics::limits(&condition.expression, metric.id).0 > 1.0
+        })
     }
 
     /// Whether it demands at least some value of a metric, and allows any higher one.

@@ -153,7 +153,7 @@ impl Scenario {
 
     /// Whether the user's files have an expectation or an invariant. No built-in scenario or rule has an invariant.
     pub fn has_users_checks(&self) -> bool {
-        let has_own_expectations = !self.is_built_in() && !self.expectations().is_empty();
+        let has_own_expectations = !self.is_built_in() && !self.full().expectations().is_empty();
         has_own_expectations || self.file().invariant_names().next().is_some()
     }
 

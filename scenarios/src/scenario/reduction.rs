@@ -72,7 +72,7 @@ impl Scenario {
         })
     }
 
-    /// Returns the notes on what `--reduce` could not make smaller.
+    /// Returns the notes on what `--reduce` could not make smaller, or cannot test.
     pub(crate) fn reduction_notes(&self) -> Vec<String> {
         let parts = self.full().blueprint.irreducible().into_iter();
         let mut notes: Vec<_> = parts.map(|part| format!("--reduce keeps {part}")).collect();
@@ -80,6 +80,18 @@ impl Scenario {
             notes.push(
                 "--reduce changes nothing, because no part of this cluster can be smaller".into(),
             );
+        } else if !self.is_built_in() {
+            let left_out = self
+                .full()
+                .expectations()
+                .iter()
+                .filter(|expectation| expectation.needs_full_load());
+            notes.extend(left_out.map(|expectation| {
+                format!(
+                    "--reduce does not test \"{}\", because its lower limit needs the full load",
+                    expectation.sentence()
+                )
+            }));
         }
         notes
     }

@@ -329,7 +329,7 @@ fn errors_quote_no_secret_of_a_scenario_or_an_unknown_file() {
 fn notes_name_a_misspelt_setting_and_the_right_controller() {
     let lab = lab();
     replay(&lab, "zookeeper.properties").err_has(
-        "are for ZooKeeper, but KRaft is simulated under kafka-4.4; use a profile such as --profile kafka-2.7\n",
+        "are for ZooKeeper, but KRaft is simulated under kafka-4.4; use a profile such as --profile kafka-3.9-zk\n",
     );
     let got = replay(&lab, "zookeeper.properties --profile kafka-2.7");
     assert!(!got.err.contains("KRaft"), "{}", got.shown());

@@ -231,7 +231,7 @@ fn a_setting_at_its_default_changes_no_verdict() {
         (
             "own",
             "replica.socket.timeout.ms=30000",
-            "replica.socket.timeout.ms=1",
+            "replica.socket.timeout.ms=1000",
         ),
         (
             "own",

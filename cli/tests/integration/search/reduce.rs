@@ -260,6 +260,14 @@ fn a_test_that_finds_nothing_is_incomplete_in_each_command() {
 }
 
 #[test]
+fn a_lower_limit_on_records_does_not_fail_for_the_light_load() {
+    let lab = lab("expect = [{ that = 'many', holds = 'records_offered >= 9000' }]");
+    lab.run_line("isrlab replay c.toml --reduce --seed 1 --no-files")
+        .code(3)
+        .err_has("does not test \"many\"");
+}
+
+#[test]
 fn a_cluster_that_cannot_be_smaller_has_its_usual_results() {
     let lab = Lab::new();
     let small = "title = 't'\nduration = '40s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2, 3] }]\nproducer = [{ name = 'p', rate = '2/s' }]";
@@ -313,6 +321,20 @@ fn a_saved_scenario_has_the_full_cluster_and_confirms_the_finding() {
             )["outcome"],
             "failed"
         );
+    }
+}
+
+#[test]
+fn worst_keeps_sticky_producers_if_one_is_slow_in_the_full_cluster() {
+    let lab = Lab::new();
+    for (rate, starts) in [("50/s", 4), ("5000/s", 3)] {
+        lab.write("c.toml", cluster("").replace("50/s", rate));
+        run(
+            &lab,
+            "worst c.toml --reduce --set fuzz.targets=broker --set brokers=12 --out w --force",
+            0,
+        );
+        assert_eq!(lab.rows("w/worst.csv").len(), 12 * starts, "{rate}");
     }
 }
 

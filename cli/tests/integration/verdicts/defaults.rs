@@ -330,3 +330,41 @@ fn a_latency_with_flushes_is_not_simulated() {
     replay_edited(file, "messages = 1", "messages = 1000").code(0);
     replay_edited(file, "produce_latency_p99_ms <= 10ms", "records_lost == 0").code(0);
 }
+
+#[test]
+fn a_consumer_finds_brokers_outside_its_metadata_only_from_4_0_on() {
+    let file = "consumer-knows-one-broker.toml";
+    // On real Kafka 3.9.2 it read nothing from the last crash at 45 s to the end.
+    let results = replay_once(&format!("{file} --format json")).code(1).json();
+    let gap = &total(&results, "the consumer waits at most 20 s")["check"]["measurement"];
+    assert!(gap["value"].as_f64().unwrap() > 39_000.0, "{gap}");
+    replay_edited_once(
+        file,
+        "name = \"reader\"",
+        "name = 'reader'\nclient.version = '4.0'",
+    )
+    .code(0);
+}
+
+#[test]
+fn what_kafka_or_the_simulator_cannot_run_is_an_error() {
+    let file = "consumer-knows-one-broker.toml";
+    replay_edited_once(
+        file,
+        "brokers = 3",
+        "brokers = 3\nbroker = [{ id = 3, version = '4.1' }]",
+    )
+    .code(2)
+    .err_has("all simulated nodes have one version");
+
+    let lab = Lab::with_files_of(FOLDER);
+    let wait = "log.dirs=/data\nreplica.fetch.wait.max.ms=40000\nreplica.lag.time.max.ms=60000\n";
+    let line = format!("isrlab replay {file} --seed 1 --no-files --properties p");
+    lab.write("p", wait);
+    lab.run_line(&line)
+        .code(2)
+        .err_has("replica.socket.timeout.ms");
+    lab.write("p", format!("{wait}replica.socket.timeout.ms=40000"));
+    lab.run_line(&line)
+        .out_has("replica.socket.timeout.ms is not used");
+}

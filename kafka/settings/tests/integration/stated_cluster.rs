@@ -146,3 +146,39 @@ fn each_file_must_have_the_simulated_kind_of_controller() {
     }
     assert_eq!(unused(&read("brokers = 3", &[kraft])), "");
 }
+
+#[test]
+fn an_upgrade_that_is_not_simulated_is_named_under_each_profile() {
+    let pinned = ["KAFKA_ZOOKEEPER_CONNECT=z:1\nKAFKA_INTER_BROKER_PROTOCOL_VERSION=2.6"];
+    let migrating = [
+        "broker.id=1\nzookeeper.connect=z:1",
+        "node.id=9\nprocess.roles=controller",
+    ];
+    let mixed = [
+        "KAFKA_VERSION=3.9.1\nKAFKA_NODE_ID=1",
+        "KAFKA_VERSION=4.1.0\nKAFKA_NODE_ID=2",
+    ];
+    for (files, profiles, limit) in [
+        (
+            &pinned[..],
+            ["3.6-zk", "3.9-zk"],
+            "inter.broker.protocol.version",
+        ),
+        (&migrating, ["3.9", "3.9-zk"], "migration from ZooKeeper"),
+        (&mixed, ["3.9", "4.1"], "several versions"),
+    ] {
+        for profile in profiles {
+            let scenario = read(&format!("brokers = 3\ncompare = 'kafka-{profile}'"), files);
+            let reasons = String::from_iter(
+                scenario
+                    .unused_settings(&[])
+                    .iter()
+                    .map(|unused| unused.reason.to_string()),
+            );
+            assert!(
+                reasons.contains(limit) && !reasons.contains("--profile"),
+                "{reasons}"
+            );
+        }
+    }
+}

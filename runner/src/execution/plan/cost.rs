@@ -22,9 +22,14 @@ const STEP_SECONDS_MAX: f64 = 20e-6;
 const LONG_SECONDS: f64 = 20.0;
 /// The timing takes this share of the longest time that the steps can need, up to [`TIMING_MAX`].
 const TIMING_SHARE: f64 = 0.001;
-const TIMING_MAX: Duration = Duration::from_millis(400);
+const TIMING_MAX: Duration = Duration::from_millis(350);
+/// A busy machine gets three times as long to take this many readings of a run's progress.
+const READINGS_MIN: usize = 8;
 /// About the runs that `--find` needs for one threshold.
 const THRESHOLD_RUNS: f64 = 100.0;
+
+/// Returns the CPU time of the current thread. A browser has no such clock, so the caller provides it.
+type CpuClock = fn() -> Duration;
 
 /// A cell that stands for many runs.
 pub(crate) struct TypicalRun {
@@ -42,41 +47,35 @@ impl TypicalRun {
         self.runs * (RUN_STEPS + share * self.cell.scenario.steps(spec))
     }
 
-    /// Simulates for the time `limit`, and returns the seconds of one run; `None` if it cannot run.
-    fn time(&self, limit: Duration) -> Option<f64> {
-        let started = Instant::now();
-        // The start of a run is not typical, so its speed is that of the second half of the time.
-        let mut halfway = (Duration::ZERO, SimTime::ZERO);
-        let mut latest = halfway;
-        let mut finished = 0;
-        while started.elapsed() < limit {
+    /// Simulates for about the time `limit`, and returns the CPU seconds of one run; `None` if it cannot run.
+    fn time(&self, limit: Duration, clock: CpuClock) -> Option<f64> {
+        let (started, cpu_before) = (Instant::now(), clock());
+        let seconds = || (clock() - cpu_before).as_secs_f64();
+        let mut readings = vec![(0.0, SimTime::ZERO)];
+        let mut run = |seed| {
             let keep_going = &mut |now| {
-                latest = (started.elapsed(), now);
-                if latest.0 < limit / 2 {
-                    halfway = latest;
-                }
-                // A first run goes on until its speed is known.
-                latest.0 < limit || (finished == 0 && now <= halfway.1 && latest.0 < limit * 2)
+                readings.push((seconds(), now));
+                let patience = if readings.len() < READINGS_MIN { 3 } else { 1 };
+                started.elapsed() < limit * patience
             };
-            match catch_panic(|| run_unobserved(&self.cell, finished, keep_going))
+            catch_panic(|| run_unobserved(&self.cell, seed, keep_going))
                 .ok()?
-                .ok()?
-            {
-                Some(_) => finished += 1,
-                None if finished > 0 => {
-                    return Some(started.elapsed().as_secs_f64() / (finished as f64 + 0.5));
-                }
-                None => {
-                    let simulated = (latest.1 - halfway.1).as_nanos().max(1) as f64;
-                    let left = self.length.as_nanos().saturating_sub(latest.1.as_nanos()) as f64;
-                    return Some(
-                        latest.0.as_secs_f64()
-                            + (latest.0 - halfway.0).as_secs_f64() * left / simulated,
-                    );
-                }
-            }
+                .ok()
+        };
+
+        let (mut finished, mut finished_at) = (0, 0.0);
+        while (finished == 0 || started.elapsed() < limit) && run(finished)?.is_some() {
+            (finished, finished_at) = (finished + 1, seconds());
         }
-        Some(started.elapsed().as_secs_f64() / finished.max(1) as f64)
+        if finished > 0 {
+            return Some(finished_at / finished as f64);
+        }
+
+        // The start of a run is not typical, so the rest has the speed of the later readings.
+        let last = readings.len() - 1;
+        let [(from_s, from), (to_s, to)] = [readings[last / 2], readings[last]];
+        let left = self.length.as_nanos().saturating_sub(to.as_nanos()) as f64;
+        Some(to_s + (to_s - from_s) * left / (to - from).as_nanos().max(1) as f64)
     }
 }
 
@@ -130,25 +129,25 @@ impl Plan {
         Ok((typical, steps))
     }
 
-    /// Estimates the CPU seconds of all runs on this machine; `None` for short work. It takes under half a second.
+    /// Estimates the CPU seconds of all runs on this machine; `None` for short work. It takes up to a second.
     ///
     /// # Errors
     /// If an option is invalid, or the plan has too much work.
-    pub fn long_time(&self) -> Result<Option<f64>, RunError> {
+    pub fn long_time(&self, clock: CpuClock) -> Result<Option<f64>, RunError> {
         Ok(self
-            .time(LONG_SECONDS)?
+            .time(LONG_SECONDS, clock)?
             .filter(|&seconds| seconds >= LONG_SECONDS))
     }
 
     /// Like [`Self::long_time`] for the plan with `--reduce`, however short it is; `None` if that changes nothing.
-    pub fn reduced_time(&self) -> Option<f64> {
+    pub fn reduced_time(&self, clock: CpuClock) -> Option<f64> {
         let plan = self.clone().into_reduced().ok()?;
         plan.reduction().filter(|_| !self.scenario.is_reduced())?;
-        plan.time(0.0).ok()?
+        plan.time(0.0, clock).ok()?
     }
 
     /// Times the typical runs, unless the steps cannot take `seconds_min`.
-    fn time(&self, seconds_min: f64) -> Result<Option<f64>, RunError> {
+    fn time(&self, seconds_min: f64, clock: CpuClock) -> Result<Option<f64>, RunError> {
         self.check_options()?;
         let (typical, steps) = self.checked_work()?;
         let longest = steps * STEP_SECONDS_MAX;
@@ -159,7 +158,7 @@ impl Plan {
         let limit = Duration::from_secs_f64(share / typical.len() as f64);
         let times = typical
             .iter()
-            .map(|run| Some(run.runs * run.time(limit)? / typical.len() as f64));
+            .map(|run| Some(run.runs * run.time(limit, clock)? / typical.len() as f64));
         Ok(times.sum())
     }
 }

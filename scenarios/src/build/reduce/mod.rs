@@ -348,14 +348,15 @@ impl Blueprint {
             topics.contains_key(&index)
         });
 
-        let (before, after) = (
-            CheckNames::of_scenario(&self.file),
-            CheckNames::of_scenario(&file),
-        );
+        root.retain("expect", &mut file.expectations, |index, _| {
+            !self.expectations[index].needs_full_load()
+        });
+
+        let names = CheckNames::of_scenario(&file);
         let allowed = file
             .allow
             .iter()
-            .filter(|name| after.is_part(name) || !before.is_part(name));
+            .filter(|name| names.check_allowed(name).is_ok());
         file.allow = allowed.cloned().collect();
         Some((file, root))
     }

@@ -900,9 +900,9 @@ impl Consumer {
         let connections = &self.connections;
         let metadata = &cx.arena.metadata;
         let is_listed = |index| metadata.lists(self.metadata_version, index);
-        // If the connections to all brokers in the metadata have failed, fall back to `bootstrap.servers`: all brokers.
-        let uses_bootstrap_servers =
-            (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
+        // From 4.0 on, a client returns to `bootstrap.servers` if all brokers in its metadata have failed (KIP-1102).
+        let uses_bootstrap_servers = self.client.producer.rules.rebootstrap
+            && (0..count).all(|index| !is_listed(index) || connections[index].failures > 0);
         let candidates = (first..count)
             .chain(0..first)
             .filter(|&index| uses_bootstrap_servers || is_listed(index))
