@@ -26,6 +26,8 @@ pub(crate) fn announce(
     output: &OutputOptions,
     remote: &Remote,
 ) -> Result<(), RunError> {
+    // The work that follows reports an interrupt.
+    crate::interrupt::catch();
     let clock = || cpu_time::ThreadTime::now().as_duration();
     if !output.quiet
         && let Some(seconds) = plan.long_time(clock)?

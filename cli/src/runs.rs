@@ -82,8 +82,8 @@ pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
 pub(crate) fn run_replay(options: &RunArgs, plan: &Plan) -> Result<ExitCode, Error> {
     print_notes_for(&plan.scenario, &[], &options.output);
     let here = &Remote::default();
-    estimate::announce(plan, &options.output, here)?;
     plan.check(interrupt::control())?;
+    estimate::announce(plan, &options.output, here)?;
 
     options.execute(
         plan,

@@ -212,9 +212,13 @@ fn each_target_gets_the_same_runs_at_each_start() {
         distinct(&rows, "broker-shutdown", "targets"),
         ["broker 1", "broker 2", "broker 3"]
     );
-    assert_eq!(rows.len(), 3 * 7);
+    assert_eq!(rows.len(), 3 * 12);
     let starts = distinct(&rows, "broker-shutdown", "start_ms");
-    assert_eq!(starts, ["12000.000000", "20000.000000", "7000.000000"]);
+    // The load changes, so nine starts join its peak, the scenario's own fault and its end.
+    assert_eq!(starts.len(), 12);
+    for start in ["12000.000000", "20000.000000", "7000.000000"] {
+        assert!(starts.contains(&start.to_owned()), "{starts:?}");
+    }
 }
 
 #[test]

@@ -335,7 +335,12 @@ fn a_latency_with_flushes_is_not_simulated() {
 fn a_consumer_finds_brokers_outside_its_metadata_only_from_4_0_on() {
     let file = "consumer-knows-one-broker.toml";
     // On real Kafka 3.9.2 it read nothing from the last crash at 45 s to the end.
-    let results = replay_once(&format!("{file} --format json")).code(1).json();
+    let results = Lab::with_files_of(FOLDER)
+        .run_line(&format!(
+            "isrlab replay {file} --seed 1 --no-files --format json"
+        ))
+        .code(1)
+        .json();
     let gap = &total(&results, "the consumer waits at most 20 s")["check"]["measurement"];
     assert!(gap["value"].as_f64().unwrap() > 39_000.0, "{gap}");
     replay_edited_once(
@@ -349,11 +354,12 @@ fn a_consumer_finds_brokers_outside_its_metadata_only_from_4_0_on() {
 #[test]
 fn what_kafka_or_the_simulator_cannot_run_is_an_error() {
     let file = "consumer-knows-one-broker.toml";
-    replay_edited_once(
+    edited_lab(
         file,
         "brokers = 3",
-        "brokers = 3\nbroker = [{ id = 3, version = '4.1' }]",
+        "broker = [{ id = 3, version = '4.1' }]",
     )
+    .run(&["replay", file])
     .code(2)
     .err_has("all simulated nodes have one version");
 
