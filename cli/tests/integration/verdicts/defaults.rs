@@ -342,7 +342,10 @@ fn a_consumer_finds_brokers_outside_its_metadata_only_from_4_0_on() {
         .code(1)
         .json();
     let gap = &total(&results, "the consumer waits at most 20 s")["check"]["measurement"];
-    assert!(gap["value"].as_f64().unwrap() > 39_000.0, "{gap}");
+    assert!(
+        gap["is_lower_bound"] == true && gap["value"].as_f64().unwrap() > 39.0,
+        "{gap}"
+    );
     replay_edited_once(
         file,
         "name = \"reader\"",
