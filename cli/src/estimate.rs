@@ -17,7 +17,7 @@ const UNITS: [(&str, f64); 5] = [
 /// `--reduce` is only advised if it saves more than this share of the time.
 const SAVING_MIN: f64 = 0.5;
 
-/// Prints the estimate for a long plan, except with `--quiet`.
+/// Refuses a plan with too much work, and prints the estimate for a long one, except with `--quiet`.
 ///
 /// # Errors
 /// If an option is invalid, or the plan has too much work.
@@ -29,9 +29,9 @@ pub(crate) fn announce(
     // The work that follows reports an interrupt.
     crate::interrupt::catch();
     let clock = || cpu_time::ThreadTime::now().as_duration();
-    if !output.quiet
-        && let Some(seconds) = plan.long_time(clock)?
-    {
+    if output.quiet {
+        plan.check_work()?;
+    } else if let Some(seconds) = plan.long_time(clock)? {
         output.note(&describe(
             plan,
             seconds,

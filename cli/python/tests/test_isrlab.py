@@ -235,6 +235,11 @@ class Package(unittest.TestCase):
         self.assertFalse(changed)
         self.assertEqual(changed.data["baseline"]["worse"][0]["fault"], "broker-crash")
 
+    def test_a_wide_cluster_is_reduced(self):
+        wide = {**CLUSTER, "topic": [{"name": "orders", "partitions": 90, "replication.factor": 3}]}
+        result = isrlab.replay(wide, reduce=True, seed=1)
+        self.assertEqual(result.data["reduction"]["kept"]["partitions"], 3)
+
     def test_a_longer_session_makes_the_outage_longer(self):
         result = isrlab.sweep(
             CLUSTER, vary={"broker.session.timeout.ms": ["6s", "12s"]}, plot="unavailable_ms_max"

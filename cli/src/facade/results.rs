@@ -49,6 +49,7 @@ impl Results {
             )));
         }
         let driver = Driver::default();
+        plan.check_work()?;
         plan.check(driver.control)?;
 
         let mut records = Vec::new();

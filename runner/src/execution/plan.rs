@@ -7,7 +7,6 @@
 //! That leaves 4 *combinations* and 40 runs.
 
 mod command;
-mod cost;
 mod file;
 mod find;
 mod mode;
@@ -30,7 +29,6 @@ use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
 pub use self::command::{options, quoted};
-pub(crate) use self::cost::TypicalRun;
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
 pub(crate) use self::size::RUNS_MAX;
@@ -653,7 +651,7 @@ impl Plan {
     /// Checks the options and every cell, so that a long sweep does not end in an error.
     ///
     /// # Errors
-    /// If a name is unknown, a key cannot be varied, the seeds overflow, there is too much work, or a cell is invalid.
+    /// If a name is unknown, a key cannot be varied, the seeds overflow, there are too many runs, or a cell is invalid.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
         self.check_with(control, |cell| self.prepare(cell).map(drop))
     }
@@ -668,7 +666,6 @@ impl Plan {
         check_cell: impl Fn(usize) -> Result<(), RunError> + Sync,
     ) -> Result<(), RunError> {
         self.check_options()?;
-        self.checked_work()?;
         let check = |cell| {
             if control.is_stopped() {
                 return Err(RunError::Interrupted);
@@ -682,7 +679,7 @@ impl Plan {
         parallel(self.threads, cells.len(), |index| check(cells[index])).map(drop)
     }
 
-    fn check_options(&self) -> Result<(), RunError> {
+    pub(crate) fn check_options(&self) -> Result<(), RunError> {
         self.gate
             .validate(&CheckNames::of_scenario(self.scenario.full().file()))
             .map_err(RunError::refused)?;

@@ -19,8 +19,6 @@ use crate::{Cell, FinishedRun, RunError};
 const WHOLE_ONE_IN: u64 = 32;
 /// The duration of a run is doubled at most this often.
 const DOUBLINGS_MAX: u32 = 10;
-/// About the time from the end of the last fault to the end of a shortened run.
-const USUAL_RECOVERY_TIME: SimDuration = SimDuration::from_secs(20);
 /// The time in which the final writes reach every partition.
 const FINAL_WRITE_TIME: SimDuration = SimDuration::from_secs(5);
 
@@ -35,22 +33,6 @@ pub fn shorten(cell: &mut Cell, index: u64) {
             .iter()
             .any(|expectation| expectation.needs_whole_duration());
     cell.spec.ends_after_recovery = !runs_whole;
-}
-
-/// Returns about how long a run of a search lasts.
-pub(crate) fn usual_length(cell: &Cell) -> SimDuration {
-    let ends = cell
-        .scenario
-        .file()
-        .faults
-        .iter()
-        .filter_map(file::Fault::end);
-    match ends.max() {
-        Some(end) if cell.spec.ends_after_recovery => {
-            cell.spec.duration.min(end + USUAL_RECOVERY_TIME)
-        }
-        _ => cell.spec.duration,
-    }
 }
 
 /// Repeats the `first` run of a cell with longer loads, until an [`Extension`] ends. It adds no producer.

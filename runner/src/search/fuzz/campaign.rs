@@ -22,8 +22,7 @@ use super::generate::{AimedPartitions, Sequence};
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::execution::fuzz_results::{ClassicResult, Example};
 use crate::execution::panic::{Panic, catch_panic};
-use crate::execution::plan::TypicalRun;
-use crate::execution::run::length::{Extension, shorten, usual_length};
+use crate::execution::run::length::{Extension, shorten};
 use crate::faults::template::{has_steady_load, kept_expectations};
 use crate::search::replaced::as_written;
 use crate::{
@@ -72,7 +71,7 @@ pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
 }
 
 /// Returns the random run of `cell` with the median length among a few, and counts the classic and the random runs.
-pub(crate) fn typical_run(plan: &Plan, cell: usize) -> Result<TypicalRun, LoadError> {
+pub(crate) fn typical_run(plan: &Plan, cell: usize) -> Result<(Cell, f64), LoadError> {
     let generator = generator(plan, cell);
     let drawn = (0..TYPICAL_AMONG_SEEDS).map(|seed| {
         let mut drawn = drawn_cell(plan, cell, generator.scenario(seed, &Corpus::default())?)?;
@@ -81,14 +80,10 @@ pub(crate) fn typical_run(plan: &Plan, cell: usize) -> Result<TypicalRun, LoadEr
         Ok::<_, LoadError>(drawn)
     });
     let mut drawn: Vec<Cell> = drawn.try_collect()?;
-    drawn.sort_by_key(usual_length);
+    drawn.sort_by_key(|cell| cell.spec.duration);
     let cell = drawn.swap_remove(drawn.len() / 2);
     let runs = generator.classic_count()? as f64 + plan.seeds.count as f64;
-    Ok(TypicalRun {
-        length: usual_length(&cell),
-        cell,
-        runs: runs * plan.cells() as f64,
-    })
+    Ok((cell, runs * plan.cells() as f64))
 }
 
 /// Builds the cell of a drawn scenario. It allows what the user's scenario does, and what the generator has added.

@@ -78,12 +78,8 @@ impl Fuzzer {
     /// # Errors
     /// If an option is invalid, or the settings contradict the random ones.
     pub fn check(&self, control: Control<'_>) -> Result<(), RunError> {
-        let mut plan = self.plan.clone();
-        // A budget limits the work.
-        if self.budget.is_some() {
-            plan.seeds.count = 1;
-        }
-        plan.check_with(control, |cell| check(&self.plan, cell))
+        self.plan
+            .check_with(control, |cell| check(&self.plan, cell))
     }
 
     /// Does the missing runs on this machine, until an interrupt or the end of the budget, and adds up all runs.

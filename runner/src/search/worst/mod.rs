@@ -17,13 +17,11 @@ use isrlab_sim::summary::MetricId;
 use itertools::{Itertools, chain};
 
 use super::replaced::{as_written, untested_expectations, untested_invariants};
-use crate::execution::plan::TypicalRun;
 use crate::execution::ranking::excess;
 use crate::execution::results::CellTotals;
-use crate::execution::run::length::usual_length;
 use crate::execution::unused;
 use crate::{
-    Budget, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Observation, Outcome, Plan,
+    Budget, Cell, Check, CheckId, CheckKind, CheckTotal, Control, Fact, Observation, Outcome, Plan,
     PlanResults, Ranking, Records, Rounds, RunError, RunId, RunRecord, Stop, Strategy, Tally, Void,
 };
 
@@ -55,7 +53,7 @@ pub fn check(plan: &Plan, control: Control<'_>) -> Result<(), RunError> {
 }
 
 /// Returns the first run of a combination, and counts the runs as if each pair had one.
-pub(crate) fn typical_run(plan: &Plan, combination: usize) -> Result<TypicalRun, RunError> {
+pub(crate) fn typical_run(plan: &Plan, combination: usize) -> Result<(Cell, f64), RunError> {
     let cases = plan.cases(combination)?;
     let targets = cases.all.iter().counts_by(Case::id);
     let runs = targets.iter().map(|(fault, &count)| match fault.second {
@@ -64,11 +62,10 @@ pub(crate) fn typical_run(plan: &Plan, combination: usize) -> Result<TypicalRun,
     });
     let sides = 1 + usize::from(plan.baseline().is_some());
     let cell = plan.prepare(plan.run_of_case(combination, &cases, 0, 0).0)?;
-    Ok(TypicalRun {
-        length: usual_length(&cell),
-        runs: runs.sum::<u64>() as f64 * (plan.combinations() * sides) as f64,
+    Ok((
         cell,
-    })
+        runs.sum::<u64>() as f64 * (plan.combinations() * sides) as f64,
+    ))
 }
 
 /// The strategy of `isrlab worst`. It ranks the runs, and selects the rows of the table.

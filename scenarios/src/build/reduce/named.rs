@@ -15,6 +15,9 @@ use crate::text::source::Sources;
 /// As a number of partitions or clones: all of them, with their full load.
 pub(super) const WHOLE: usize = usize::MAX;
 
+/// Topics by their keys `topic`, each with the number of its first partitions.
+type Partitions<'a> = Vec<(Option<&'a str>, usize)>;
+
 /// The tables that must stay, each with the number of its partitions or clones that must.
 #[derive(Default)]
 pub(super) struct Named<'a> {
@@ -105,33 +108,23 @@ impl Blueprint {
     /// Collects what must stay. That includes what `--set` and `--vary` name in `sources`, and their sizes and rates.
     pub(super) fn named(&self, sources: &Sources) -> Named<'_> {
         let mut named = Named::default();
-        let file = &self.file;
-        let mut partitions: Vec<(Option<&str>, usize)> = Vec::new();
-        // Two sets of brokers between which a fault or a link lies.
-        let links = file.links.values();
-        let mut sides = links
-            .map(|link| [link.broker, link.client_broker].map(Vec::from_iter))
-            .collect_vec();
-        let options = |at: &Location| {
-            let layers = at
-                .override_spans()
-                .into_iter()
-                .map(|span| sources.layer(span));
-            layers
-                .filter(|layer| layer.kind.is_set_or_vary())
-                .filter_map(Layer::key)
-                .collect_vec()
-        };
-        let has_option = |at: &Location, keys: &[&str]| {
-            keys.iter()
-                .any(|key| at.has(key) && !options(at.entry(key)).is_empty())
-        };
-        let is_in_option = |at: &Location, name: &str| {
-            options(at)
-                .iter()
-                .any(|key| key.contains(&format!(".{name}.")))
-        };
+        let partitions = chain!(
+            self.add_references(&mut named),
+            self.add_tables(sources, &mut named)
+        );
+        let partitions = partitions.filter_map(|(name, count)| Some((self.topic_of(name)?, count)));
+        for (topic, count) in partitions.chain(self.whole_topics().map(|(topic, _)| (topic, WHOLE)))
+        {
+            named.topic(topic, count);
+        }
+        self.add_partitions_between_brokers(&mut named);
+        named
+    }
 
+    /// Adds the clients that faults, links and expectations refer to, and returns their partitions.
+    fn add_references<'a>(&'a self, named: &mut Named<'a>) -> Partitions<'a> {
+        let file = &self.file;
+        let mut partitions: Partitions<'a> = Vec::new();
         for (table, fault) in file.faults.iter().zip(&self.faults) {
             if table.topic.is_some() || table.partition.is_some() {
                 partitions.push((table.topic.as_deref(), table.partition.unwrap_or(0) + 1));
@@ -146,21 +139,6 @@ impl Blueprint {
                     named.topic(topic, number + 1);
                 }
             }
-            let id = match table.broker {
-                Some(BrokerRef::Id(id)) => Some(id),
-                _ => None,
-            };
-            let ids = |nodes: &[Node]| {
-                let ids = nodes.iter().filter_map(|node| match node {
-                    Node::Broker(id) => Some(*id),
-                    _ => None,
-                });
-                ids.collect_vec()
-            };
-            sides.push([
-                chain!(id, table.server_broker, ids(&table.from)).collect(),
-                chain!(table.follower, table.client_broker, ids(&table.to)).collect(),
-            ]);
             for node in chain!(&table.from, &table.to) {
                 if let Node::Client(name) = node {
                     named.client_or_clone(name);
@@ -185,6 +163,33 @@ impl Blueprint {
                 ScenarioPart::Fault(_) | ScenarioPart::Producers | ScenarioPart::Readers => {}
             }
         }
+
+        partitions
+    }
+
+    /// Adds the clients that stay for their own keys, and returns the partitions that do.
+    fn add_tables<'a>(&'a self, sources: &Sources, named: &mut Named<'a>) -> Partitions<'a> {
+        let file = &self.file;
+        let mut partitions: Partitions<'a> = Vec::new();
+        let options = |at: &Location| {
+            let layers = at
+                .override_spans()
+                .into_iter()
+                .map(|span| sources.layer(span));
+            layers
+                .filter(|layer| layer.kind.is_set_or_vary())
+                .filter_map(Layer::key)
+                .collect_vec()
+        };
+        let has_option = |at: &Location, keys: &[&str]| {
+            keys.iter()
+                .any(|key| at.has(key) && !options(at.entry(key)).is_empty())
+        };
+        let is_in_option = |at: &Location, name: &str| {
+            options(at)
+                .iter()
+                .any(|key| key.contains(&format!(".{name}.")))
+        };
 
         for (table, at) in self.root.zip("producer", &file.producers) {
             if let Some(Partitioner::Fixed(number)) = table.partition {
@@ -222,6 +227,33 @@ impl Blueprint {
             }
         }
 
+        partitions
+    }
+
+    /// Adds a written partition for each direction in which a fault or a link lies between two sets of brokers.
+    fn add_partitions_between_brokers(&self, named: &mut Named<'_>) {
+        let links = self.file.links.values();
+        let mut sides = links
+            .map(|link| [link.broker, link.client_broker].map(Vec::from_iter))
+            .collect_vec();
+        for table in &self.file.faults {
+            let id = match table.broker {
+                Some(BrokerRef::Id(id)) => Some(id),
+                _ => None,
+            };
+            let ids = |nodes: &[Node]| {
+                let ids = nodes.iter().filter_map(|node| match node {
+                    Node::Broker(id) => Some(*id),
+                    _ => None,
+                });
+                ids.collect_vec()
+            };
+            sides.push([
+                chain!(id, table.server_broker, ids(&table.from)).collect(),
+                chain!(table.follower, table.client_broker, ids(&table.to)).collect(),
+            ]);
+        }
+
         let written = self
             .producers
             .iter()
@@ -251,13 +283,5 @@ impl Blueprint {
                 }
             }
         }
-        let partitions = partitions
-            .into_iter()
-            .filter_map(|(name, count)| Some((self.topic_of(name)?, count)));
-        for (topic, count) in partitions.chain(self.whole_topics().map(|(topic, _)| (topic, WHOLE)))
-        {
-            named.topic(topic, count);
-        }
-        named
     }
 }

@@ -5,12 +5,12 @@
 
 use std::time::{Duration, Instant};
 
+use isrlab_scenarios::file::Fault;
 use isrlab_sim::engine::{SimDuration, SimTime};
 
-use super::{Cell, Mode, Plan};
+use super::{fuzz, worst};
 use crate::execution::panic::catch_panic;
-use crate::search::{fuzz, worst};
-use crate::{RunError, run_unobserved};
+use crate::{Cell, Mode, Plan, RunError, run_unobserved};
 
 /// The most steps of a command. A thousand cores need at least a day for them.
 const STEPS_MAX: f64 = 2.5e14;
@@ -25,6 +25,8 @@ const TIMING_SHARE: f64 = 0.001;
 const TIMING_MAX: Duration = Duration::from_millis(350);
 /// A busy machine gets three times as long to take this many readings of a run's progress.
 const READINGS_MIN: usize = 8;
+/// About the time from the end of the last fault to the end of a shortened run.
+const USUAL_RECOVERY_TIME: SimDuration = SimDuration::from_secs(20);
 /// About the runs that `--find` needs for one threshold.
 const THRESHOLD_RUNS: f64 = 100.0;
 
@@ -32,12 +34,12 @@ const THRESHOLD_RUNS: f64 = 100.0;
 type CpuClock = fn() -> Duration;
 
 /// A cell that stands for many runs.
-pub(crate) struct TypicalRun {
-    pub cell: Cell,
+struct TypicalRun {
+    cell: Cell,
     /// The virtual time after which such a run usually ends.
-    pub length: SimDuration,
+    length: SimDuration,
     /// The number of runs, if all cells of the plan were like this one.
-    pub runs: f64,
+    runs: f64,
 }
 
 impl TypicalRun {
@@ -79,21 +81,32 @@ impl TypicalRun {
     }
 }
 
+/// Returns about how long a run lasts.
+fn usual_length(cell: &Cell) -> SimDuration {
+    let ends = cell.scenario.file().faults.iter().filter_map(Fault::end);
+    match ends.max() {
+        Some(end) if cell.spec.ends_after_recovery => {
+            cell.spec.duration.min(end + USUAL_RECOVERY_TIME)
+        }
+        _ => cell.spec.duration,
+    }
+}
+
 impl Plan {
     /// Returns a typical run of the first and of the last cell. It leaves out an invalid one.
     fn typical_runs(&self) -> Vec<TypicalRun> {
         let typical = |number| {
-            let cells = self.combinations() as f64;
-            let runs = match self.mode {
-                Mode::Worst(_) => return worst::typical_run(self, number).ok(),
-                Mode::Fuzz(_) => return fuzz::typical_run(self, number).ok(),
-                Mode::Find(_) => self.first_cells().count() as f64 * THRESHOLD_RUNS,
-                Mode::FurtherSeeds(seeds) => cells * seeds.count as f64,
-                Mode::Replay | Mode::Sweep | Mode::Reproduce => self.runs() as f64,
-            };
-            let cell = self.prepare(number).ok()?;
+            let combinations = self.combinations() as f64;
+            let with_runs = |runs| Some((self.prepare(number).ok()?, runs));
+            let (cell, runs) = match self.mode {
+                Mode::Worst(_) => worst::typical_run(self, number).ok(),
+                Mode::Fuzz(_) => fuzz::typical_run(self, number).ok(),
+                Mode::Find(_) => with_runs(self.first_cells().count() as f64 * THRESHOLD_RUNS),
+                Mode::FurtherSeeds(seeds) => with_runs(combinations * seeds.count as f64),
+                Mode::Replay | Mode::Sweep | Mode::Reproduce => with_runs(self.runs() as f64),
+            }?;
             Some(TypicalRun {
-                length: cell.spec.duration,
+                length: usual_length(&cell),
                 cell,
                 runs,
             })
@@ -102,8 +115,17 @@ impl Plan {
         [0].into_iter().chain(last).filter_map(typical).collect()
     }
 
+    /// Checks the options and the amount of work, but no single cell.
+    ///
+    /// # Errors
+    /// If an option is invalid, or the plan has too much work.
+    pub fn check_work(&self) -> Result<(), RunError> {
+        self.checked_work().map(drop)
+    }
+
     /// Returns the [typical runs](Self::typical_runs) and the steps of the plan, unless it has too much work.
-    pub(super) fn checked_work(&self) -> Result<(Vec<TypicalRun>, f64), RunError> {
+    fn checked_work(&self) -> Result<(Vec<TypicalRun>, f64), RunError> {
+        self.check_options()?;
         let typical = self.typical_runs();
         let mean = |value: fn(&TypicalRun) -> f64| {
             typical.iter().map(value).sum::<f64>() / typical.len().max(1) as f64
@@ -148,7 +170,6 @@ impl Plan {
 
     /// Times the typical runs, unless the steps cannot take `seconds_min`.
     fn time(&self, seconds_min: f64, clock: CpuClock) -> Result<Option<f64>, RunError> {
-        self.check_options()?;
         let (typical, steps) = self.checked_work()?;
         let longest = steps * STEP_SECONDS_MAX;
         if longest < seconds_min || typical.is_empty() {
