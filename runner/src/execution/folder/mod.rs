@@ -5,6 +5,7 @@
 //! The subfolder `parts` holds the finished runs of an unfinished command, so that repeating the command resumes it.
 
 mod atomic_file;
+mod baseline;
 mod lock;
 mod original;
 mod ownership;

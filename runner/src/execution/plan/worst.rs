@@ -5,15 +5,12 @@
 //! [turn](Cases::in_turn) that gives it a start, and the *side*, which is 1 for the baseline.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use isrlab_scenarios::Scenario;
 use itertools::Itertools;
 
 use super::{Cell, Mode, Plan};
-use crate::execution::command_kind::CommandKind;
-use crate::execution::folder::{Manifest, Original};
 use crate::faults::{CASES_MAX, Case, Cases, Kind};
 use crate::{RunError, Source};
 
@@ -58,37 +55,15 @@ impl FaultDimension {
 }
 
 impl Baseline {
-    /// Reads the plan in a folder, and nothing else. Its runs are done again, so that a new version of isrlab is no change.
-    ///
-    /// # Errors
-    /// If the folder has no finished result of `isrlab worst` without `--vary`.
-    pub fn open(folder: &Path) -> Result<Self, RunError> {
-        let refuse = |problem: String| {
-            Err(RunError::refused(format!(
-                "--baseline {} {problem}\n  accepted: the folder that an earlier `isrlab worst` wrote, without --vary",
-                folder.display()
-            )))
-        };
-        if !folder.is_dir() {
-            return refuse("is not a folder".to_owned());
-        }
-        match Manifest::find(folder)? {
-            Some(manifest) if manifest.kind == CommandKind::Worst => {}
-            Some(manifest) => {
-                return refuse(format!("holds the results of `{}`", manifest.command));
-            }
-            None => return refuse("has no manifest.json of isrlab".to_owned()),
-        }
-
-        let (original, mut plan) = Original::open(folder)?;
+    /// Returns the baseline of a stored `plan`; `None` unless that is a search for the worst fault without `--vary`.
+    pub(crate) fn of(folder: String, mut plan: Plan) -> Option<Self> {
         match &mut plan.mode {
             Mode::Worst(faults) if plan.axes.is_empty() => faults.baseline = None,
-            _ => return refuse("has several combinations of values".to_owned()),
+            _ => return None,
         }
-        let folder = original.path.to_string_lossy().into_owned();
         // The command decides whether both sides are reduced.
         let scenario = plan.scenario.full().clone();
-        Ok(Baseline { folder, plan }.with_scenario(scenario))
+        Some(Baseline { folder, plan }.with_scenario(scenario))
     }
 
     /// Returns the baseline with another form of its scenario.
