@@ -64,7 +64,11 @@ fn describe(plan: &Plan, seconds: f64, reduced_seconds: Option<f64>, is_remote: 
         Mode::Worst(_) | Mode::Fuzz(_) => ("search", "fewer --seeds or kinds in fuzz.kinds".into()),
     };
     advice.push(shorter);
-    if !is_remote && ["sweep", "search"].contains(&work) {
+    let is_replay = matches!(
+        plan.mode,
+        Mode::Replay | Mode::Reproduce | Mode::FurtherSeeds(_)
+    );
+    if !is_remote && !is_replay {
         advice.push("--on dask, with more machines".into());
     }
     format!(

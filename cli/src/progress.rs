@@ -149,9 +149,10 @@ pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> 
     })
 }
 
-/// Returns the end of a line that estimates the remaining time from the fraction that is `done`; empty at the start.
+/// Returns the end of a line that estimates the remaining time from the fraction that is `done`; empty at the start,
+/// and while the last run is repeated to explain it.
 fn time_left(done: f64, elapsed: Duration) -> String {
-    if done <= 0.0 {
+    if done <= 0.0 || done >= 1.0 {
         return String::new();
     }
     format!(

@@ -21,11 +21,25 @@ The other profiles, such as `pre-4485` and `post-4485`, differ only in their rul
 ## What changed
 ";
 
+const UPGRADES: &str = "
+## Upgrades
+
+These rules need a `metadata.version`, which is by default that of the profile. All others follow the software.
+
+| from | the cluster has |
+| --- | --- |
+| 3.5-IV1 | broker epochs in fetches, which fix KAFKA-14139 |
+| 3.6-IV0 | no new leader epoch when the ISR shrinks |
+| 3.7-IV2 | directory ids, and with them both bugs of new disks |
+| 4.0-IV1 | eligible leader replicas, if you enable them; from 4.1 on by default |
+";
+
 /// Generates `docs/reference/versions.md`.
 pub fn versions_reference() -> String {
     let mut page = INTRODUCTION.to_owned();
     let changes = Profile::VERSIONS.map(|profile| [code(profile.name()), profile.changes.into()]);
     page += &table(["profile", "changes since the version before"], changes);
+    page += UPGRADES;
     append_defects(&mut page);
     append_clients(&mut page);
     page

@@ -49,6 +49,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
             "broker-replaced",
             "gc-pause",
             "rolling-restart",
+            "restart-loop",
             "reassignment-starves-producers",
             "under-min-isr",
             "last-replica-standing",

@@ -48,6 +48,7 @@ pub(crate) struct Environment {
     pub notifications: VecDeque<Envelope>,
     /// The indices of the share groups that read each partition.
     pub share_groups: BTreeMap<PartitionIndex, Vec<u16>>,
+    pub has_supervisor: bool,
 }
 
 impl Environment {
@@ -142,6 +143,14 @@ impl Environment {
     pub(crate) fn schedule_check(&mut self) {
         self.scheduler
             .schedule(self.scheduler.now(), Scheduled::CheckQuorum);
+    }
+
+    /// Lets the supervisor follow a change of a broker's process, after the current event.
+    pub(crate) fn supervise(&mut self, broker: BrokerIndex) {
+        if self.has_supervisor {
+            self.scheduler
+                .schedule(self.scheduler.now(), Scheduled::Supervise(broker));
+        }
     }
 
     /// Sends the dropped messages of some links again now.
@@ -315,6 +324,10 @@ impl NodeEffects<'_> {
             }
             _ => {}
         }
+
+        if let NodeEvent::Process(broker, _) | NodeEvent::PortsOpened(broker) = *event {
+            self.environment.supervise(broker);
+        }
     }
 
     fn now(&self) -> SimTime {
@@ -414,6 +427,10 @@ impl Effects for NodeEffects<'_> {
 
     fn is_start_slow(&mut self) -> bool {
         self.machine().draw_slow_start()
+    }
+
+    fn recovery_time(&mut self, open_bytes: &dyn Fn() -> u64) -> SimDuration {
+        self.machine().recovery_time(open_bytes)
     }
 
     fn occupy_handler(&mut self) -> Option<SimTime> {

@@ -1,4 +1,4 @@
-//! Compares the version, the kind of controller, the ELR and the racks in a user's files with the simulated cluster.
+//! Compares the version, the kind of controller, the feature levels and the racks in a user's files with the simulated cluster.
 //!
 //! The scenario decides these. If the files say something else, that is an unused setting. A *place* is `FILE:LINE`.
 
@@ -6,15 +6,17 @@ use std::collections::BTreeMap;
 
 use isrlab_protocol::Profile;
 use isrlab_protocol::controller::ControllerKind;
-use isrlab_protocol::profile::KafkaVersion;
-use isrlab_scenarios::UnusedSetting;
+use isrlab_protocol::profile::{KafkaVersion, MetadataVersion};
 use isrlab_scenarios::importer::{VERSION, profile_names};
+use isrlab_scenarios::{LoadError, UnusedSetting};
 use isrlab_sim::spec::BrokerSpec;
 use itertools::Itertools;
 
-use super::dump::{LoggedElr, Section};
-use super::entry::Entry;
+use super::dump::Section;
+use super::entry::{Entry, Source};
+use super::names::setting_name;
 use super::nodes::{Nodes, RACK, Roles};
+use super::value::Value;
 use crate::kafka::{ELR, PROTOCOL};
 
 /// The names under which a file states the release of Kafka. They are no settings of Kafka.
@@ -56,8 +58,10 @@ pub(super) struct StatedCluster {
     brokers: Vec<PlacedBroker>,
     /// For each kind of controller, a place that configures it. The key is `true` for ZooKeeper and `false` for KRaft.
     controller_files: BTreeMap<bool, String>,
-    /// What each log says about the ELR, and where.
-    logged_elr: Vec<(LoggedElr, String)>,
+    /// Whether each controller's log says that the ELR is enabled, and where.
+    logged_elr: Vec<(bool, String)>,
+    /// The highest `metadata.version` in the files, and its place. Finalising only raises it, so a lower one is older.
+    level: Option<(MetadataVersion, String)>,
 }
 
 /// Returns the numbers of a version of the protocol: `3.9` for `3.9-IV0`.
@@ -149,28 +153,72 @@ impl StatedCluster {
         self.versions.push(StatedVersion::new(version, place));
     }
 
-    pub(super) fn add_elr(&mut self, elr: LoggedElr, place: String) {
-        self.logged_elr.push((elr, place));
+    pub(super) fn add_elr(&mut self, has_elr: bool, place: String) {
+        self.logged_elr.push((has_elr, place));
+    }
+
+    pub(super) fn add_level(&mut self, level: MetadataVersion, place: String) {
+        self.level = self.level.take().max(Some((level, place)));
+    }
+
+    /// Removes `metadata.version` from the `entries` of a file, and records it. Returns whether there was one.
+    pub(super) fn take_level(
+        &mut self,
+        entries: &mut Vec<Entry>,
+        file: &str,
+    ) -> Result<bool, LoadError> {
+        let key = MetadataVersion::KEY;
+        let levels = entries.extract_if(.., |entry| setting_name(&entry.name) == key);
+        let Some(entry) = levels.last() else {
+            return Ok(false);
+        };
+        let level = MetadataVersion::parse(entry.value.trim()).ok_or_else(|| {
+            entry.invalid(
+                file,
+                key,
+                "a release such as 3.9, or a level such as 3.9-IV0".into(),
+            )
+        })?;
+        self.add_level(level, entry.place(file));
+        Ok(true)
+    }
+
+    /// Returns the feature levels to simulate. There are none if one of the `profiles` cannot have them, because
+    /// [`Self::other_versions`] or the kind of controller then differs too.
+    pub(super) fn feature_levels(&self, profiles: &[Profile]) -> Vec<Value> {
+        let is_possible = |(level, _): &&(MetadataVersion, String)| {
+            let mut changed = profiles
+                .iter()
+                .map(|profile| profile.with_metadata_version(*level));
+            self.versions.is_empty() || changed.all(|profile| profile.is_some())
+        };
+        let Some((level, place)) = self.level.as_ref().filter(is_possible) else {
+            return Vec::new();
+        };
+        let value = |name: &str, text: String, place: &str| Value {
+            name: name.to_owned(),
+            text,
+            place: place.to_owned(),
+            source: Source::Logged,
+            is_default: false,
+        };
+
+        let mut values = vec![value(MetadataVersion::KEY, level.to_string(), place)];
+        // With these levels, only an operator can have enabled the ELR.
+        if (MetadataVersion::ELR_POSSIBLE..MetadataVersion::ELR_BY_DEFAULT).contains(level) {
+            let enabled = self.logged_elr.iter().find(|(has_elr, _)| *has_elr);
+            values.extend(enabled.map(|(_, place)| value(ELR, "1".to_owned(), place)));
+        }
+        values
     }
 
     /// Reports a log that contradicts the ELR in all `simulated` profiles that can have it.
     pub(super) fn other_elr(&self, simulated: &[Profile]) -> Option<UnusedSetting> {
         let supporting = simulated.iter().filter(|profile| profile.supports_elr());
         let has_elr = supporting.map(Profile::has_elr).all_equal_value().ok()?;
-
-        // A feature level is certain, and `metadata.version` only implies one.
-        let logs = self.logged_elr.iter();
-        let most_certain = logs.min_set_by_key(|(elr, _)| *elr == LoggedElr::OffByDefault);
-        let (logged, place) = most_certain
-            .into_iter()
-            .find(|(elr, _)| (*elr == LoggedElr::Enabled) != has_elr)?;
-
-        let reason = match logged {
-            LoggedElr::OffByDefault => {
-                "its metadata.version is older than 4.1, so the ELR is off unless an operator has enabled it"
-            }
-            _ => "the controller has logged that feature level",
-        };
+        let mut logs = self.logged_elr.iter();
+        let (_, place) = logs.find(|(is_enabled, _)| *is_enabled != has_elr)?;
+        let reason = "the controller has logged that feature level";
         Some(elr_difference(!has_elr, place, reason))
     }
 

@@ -109,11 +109,16 @@ impl Properties {
         resolve::check_fixed_settings(&files.nodes, &mut files.account);
         let of_clients = resolve::client_values(&files.clients, &mut files.account)?;
 
+        // The feature levels come first, because the ELR decides whose `min.insync.replicas` is in force.
+        let layer_of = |value: &Value| Layer::property(&value.name, &value.text, &value.place);
+        let levels = files.cluster.feature_levels(scenario.selected());
+        let with_levels = scenario.try_layers(levels.iter().map(layer_of).collect())?;
+
         let mut applied = Vec::new();
-        for value in compare::values_to_simulate(&files, scenario) {
+        let of_brokers = compare::values_to_simulate(&files, &with_levels);
+        for value in levels.into_iter().chain(of_brokers) {
             // The factor is only compared with the topics.
-            let layer = (value.name != FACTOR)
-                .then(|| Layer::property(&value.name, &value.text, &value.place));
+            let layer = (value.name != FACTOR).then(|| layer_of(&value));
             let layers = layer.into_iter().collect();
             applied.push(Applied { value, layers });
         }

@@ -139,6 +139,7 @@ impl Collector<'_> {
     fn add_written(&mut self, section: &mut Section, file: &str) -> Result<(), LoadError> {
         let entries = &mut section.entries;
         self.files.account.is_file_used |= self.files.cluster.take_release(entries, file);
+        self.files.account.is_file_used |= self.files.cluster.take_level(entries, file)?;
         for entry in ambiguous_entries(entries, self.scenario) {
             self.add_ambiguous(entry, file);
         }
@@ -261,8 +262,15 @@ impl Collector<'_> {
         defaults::mark_defaults(section, owner, self.profiles);
         defaults::correct_overruled_defaults(section);
         self.add_release(section, owner, file)?;
-        if let Some((elr, line)) = dump.elr {
-            self.files.cluster.add_elr(elr, format!("{file}:{line}"));
+        if let Some((has_elr, line)) = dump.has_elr {
+            self.files
+                .cluster
+                .add_elr(has_elr, format!("{file}:{line}"));
+        }
+        if let Some((level, line)) = dump.metadata_version {
+            self.files
+                .cluster
+                .add_level(level, format!("{file}:{line}"));
         }
 
         if dump.omits_clients {

@@ -223,12 +223,7 @@ impl<'a> RealCluster<'a> {
             "-c",
             &format!("{id}.properties"),
         ]);
-        format.args(
-            self.plan
-                .feature
-                .iter()
-                .flat_map(|feature| ["--feature", feature]),
-        );
+        format.args(&self.plan.format_options);
         self.run("formatting the controller", &mut format)
     }
 

@@ -10,12 +10,21 @@ use isrlab_runner::{
     Void, of_expectation,
 };
 use isrlab_scenarios::{Expectation, ExpectationObserver, ExpectationStatus};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::event::Cause;
+use isrlab_sim::history::ProducerFindings;
 use isrlab_sim::summary::metric::OnRealBrokers;
-use isrlab_sim::summary::{METRICS, Metric, RunSummary};
+use isrlab_sim::summary::{METRICS, Metric, MetricId, RunSummary};
 
 /// The reason why a real run has not tested a check.
 const NOT_OBSERVED: &str = "not observed on real brokers";
+
+/// No slow machine and no exit of a node explains that one of these is too high.
+const NEVER_EXPLAINED: [MetricId; 3] = [
+    MetricId::RecordsLost,
+    MetricId::RecordsDuplicated,
+    MetricId::RecordsReadThenLost,
+];
 
 /// Whether a real run checks the property of this check.
 fn is_checked(check: &Observation) -> bool {
@@ -61,6 +70,12 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
         })
     };
 
+    let broken_limits: Vec<_> = scenario
+        .expectations()
+        .iter()
+        .map(|expectation| broken_limits(&summary, expectation))
+        .collect();
+
     // Read the summary like that of a simulation, in which an expected violation does not cut the run short.
     let mut simulated = cell.clone();
     simulated.policy.source = Source::Simulation;
@@ -84,9 +99,8 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
         };
 
         let violates = &scenario.file().expectations[index].violates;
-        let demands_harm = check.is_violated()
-            && fails_ideally(expectation)
-            && !breaks_limit(&record, expectation);
+        let demands_harm =
+            check.is_violated() && fails_ideally(expectation) && broken_limits[index].is_empty();
         Some(if violates.as_ref().is_some_and(|name| name != "nothing") {
             untested(Gap::Inapplicable, "no build has to violate a property")
         } else if !is_observable(expectation) {
@@ -99,9 +113,11 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
         })
     });
     let observed = observed.map(|observation| {
-        let disturbed = disturbance
-            .explains(&observation)
-            .then_some(Void::Disturbance);
+        let index = observation.id.expectation();
+        let mut broken = index.into_iter().flat_map(|index| &broken_limits[index]);
+        let is_explained = disturbance.explains(&observation)
+            && !broken.any(|metric| NEVER_EXPLAINED.contains(metric));
+        let disturbed = is_explained.then_some(Void::Disturbance);
         Observation {
             voided_by: observation.voided_by.or(disturbed),
             ..observation
@@ -117,13 +133,15 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
     record
 }
 
-/// Whether a metric is worse than the expectation's range. An exact count above 0 is no limit.
-fn breaks_limit(record: &RunRecord, expectation: &Expectation) -> bool {
-    expectation.metrics().iter().any(|metric| {
-        let Some((low, high)) = expectation.bounds(metric.id) else {
+/// Returns the metrics that are worse than the expectation's range. An exact count above 0 is no limit.
+fn broken_limits(summary: &RunSummary, expectation: &Expectation) -> Vec<MetricId> {
+    let selected = expectation.subset().map(|subset| summary.select(subset));
+    let summary = selected.as_ref().unwrap_or(summary);
+    let broken = expectation.metrics().into_iter().filter(|metric| {
+        let Some((low, high)) = expectation.own_bounds(metric.id) else {
             return false;
         };
-        let Some(value) = record.value(metric.id) else {
+        let Some(value) = metric.value(summary).map(|value| value.as_f64()) else {
             return false;
         };
 
@@ -135,7 +153,8 @@ fn breaks_limit(record: &RunRecord, expectation: &Expectation) -> bool {
             value > high
         };
         is_worse && !is_exact_count
-    })
+    });
+    broken.map(|metric| metric.id).collect()
 }
 
 fn is_observed(metric: &Metric) -> bool {
@@ -145,10 +164,7 @@ fn is_observed(metric: &Metric) -> bool {
 /// Whether a real run has all values that the expectation needs.
 fn is_observable(expectation: &Expectation) -> bool {
     let metrics = expectation.metrics();
-    !metrics.is_empty()
-        && expectation.subject().is_none()
-        && !expectation.is_conditional()
-        && metrics.into_iter().all(is_observed)
+    !metrics.is_empty() && !expectation.is_conditional() && metrics.into_iter().all(is_observed)
 }
 
 /// Returns the part of a built-in observation that real brokers show, if there is any.
@@ -179,6 +195,7 @@ fn without_harm(real: &RunSummary) -> RunSummary {
     let many = u64::from(u32::MAX);
     let mut ideal = RunSummary {
         records_acked: many,
+        requests_acked: many,
         exercised: real.exercised.clone(),
         ..RunSummary::default()
     };
@@ -186,5 +203,17 @@ fn without_harm(real: &RunSummary) -> RunSummary {
     history.records.offered = many;
     history.records.kept = many;
     history.reads.read = many;
+    history.latency.count = many;
+    history.health.time_to_sync = Some(SimDuration::ZERO);
+    history.recovery_time = Some(SimDuration::ZERO);
+    for real in &real.history.producers {
+        history.producers.push(ProducerFindings {
+            partitions: real.partitions.clone(),
+            acks: real.acks,
+            records: history.records,
+            acknowledged: many,
+            ..ProducerFindings::default()
+        });
+    }
     ideal
 }

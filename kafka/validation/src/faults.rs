@@ -95,12 +95,14 @@ pub(crate) fn at_fixed_times(
         let unknown = || Error::Invalid(format!("the scenario has no fault {}", start.name));
         let fault = fault.ok_or_else(unknown)?;
 
-        // The role `subject` becomes the broker that had it in the simulation.
+        // A role becomes the broker that had it in the simulation.
         let mut effect = fault.effect.clone();
-        if let Some(id) = start.subject
-            && let FaultEffect::Brokers(target, _) | FaultEffect::Restarts(target, _) = &mut effect
-        {
-            *target = id.into();
+        match (&mut effect, start.subject) {
+            (FaultEffect::Brokers(target, _) | FaultEffect::Restarts(target, _), Some(id)) => {
+                *target = id.into()
+            }
+            (FaultEffect::Links { links, .. }, Some(id)) => links.resolve(&[id]),
+            _ => {}
         }
 
         Ok(FaultSpec {

@@ -61,6 +61,7 @@ pub(crate) fn needs_proxies(spec: &ClusterSpec) -> bool {
 
 /// Changes a cluster to the one that the harness sets up. Every simulation of a real run needs this.
 pub(crate) fn adapt_to_harness(spec: &mut ClusterSpec) {
+    spec.has_warm_producers = true;
     if !spec.quorum.voters.is_empty() {
         spec.quorum.first_active.get_or_insert(0);
     }

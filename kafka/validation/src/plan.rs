@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::profile::MetadataVersion;
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{ClientLibrary, Settings};
 use isrlab_sim::engine::{SimDuration, SimTime};
@@ -75,8 +76,8 @@ pub struct RealRunPlan {
     pub(crate) partitions: Vec<PartitionRef>,
     /// The simulation's settings for the history checker, which also checks the real run.
     pub(crate) checker: CheckerConfig,
-    /// The argument for `kafka-storage format --feature`.
-    pub(crate) feature: Option<String>,
+    /// The options of `kafka-storage format` that set the feature levels.
+    pub(crate) format_options: Vec<String>,
     /// The scenario's broker settings, as `key=value` lines.
     pub(crate) server_properties: String,
     /// The settings of each topic, as `key=value` lines.
@@ -100,10 +101,8 @@ pub(crate) struct Arrival {
 #[derive(Default)]
 struct Schedule {
     arrivals: Vec<Arrival>,
-    /// The index and the time of each fault that started.
-    faults: Vec<(usize, SimTime)>,
-    /// The broker that each fault last affected, by the index of the fault.
-    brokers: BTreeMap<usize, i32>,
+    /// The index, the time and the single broker of each fault that started.
+    faults: Vec<(usize, SimTime, Option<i32>)>,
     /// The start of each new process that has not been unfenced yet.
     starting: BTreeMap<i32, SimTime>,
     /// See [`RealRunPlan::return_times`].
@@ -113,14 +112,18 @@ struct Schedule {
 impl Schedule {
     /// Returns every start of a fault, in order of time. A repeating fault appears once for each repetition.
     fn fault_starts(&self, faults: &[FaultSpec]) -> Vec<FaultStart> {
-        let starts = self.faults.iter().map(|&(index, at)| {
+        let starts = self.faults.iter().filter_map(|&(index, at, broker)| {
             let fault = &faults[index];
-            let targets_subject = fault.effect.target() == Some(Target::One(BrokerRef::Subject));
-            FaultStart {
+            // Without a running broker, a fault of a random one does nothing.
+            let subject = match fault.effect.target() {
+                Some(Target::One(BrokerRef::Subject | BrokerRef::Random)) => Some(broker?),
+                _ => None,
+            };
+            Some(FaultStart {
                 name: fault.name.clone(),
                 at_ms: at.as_millis(),
-                subject: targets_subject.then(|| self.brokers[&index]),
-            }
+                subject,
+            })
         });
         starts.collect()
     }
@@ -150,8 +153,7 @@ impl Observer for Schedule {
                 });
             }
             Event::Change(Change::FaultStarted { fault, broker, .. }) => {
-                self.faults.push((fault, at));
-                self.brokers.extend(broker.map(|broker| (fault, broker)));
+                self.faults.push((fault, at, broker));
             }
             Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Started => {
                 self.starting.insert(change.broker, at);
@@ -174,7 +176,7 @@ impl RealRunPlan {
     ///
     /// - when each record is sent, and to which partition, so the real producer repeats the simulated partitioner;
     /// - when a fault starts if it has a random offset (`spread`) or waits for an event (`after`);
-    /// - which broker a fault hits if it targets the broker that the event is about (`subject`).
+    /// - which broker a fault hits if it targets a `random` one, or the one that the event is about (`subject`).
     ///
     /// # Errors
     /// [`Error::Invalid`] names the first feature that cannot be applied to a real cluster.
@@ -199,7 +201,7 @@ impl RealRunPlan {
         check_cluster(scenario, &spec, version)?;
         check_clients(scenario, &spec)?;
         check_links(&spec)?;
-        let (server_properties, feature) = server_settings(scenario, version)?;
+        let (server_properties, format_options) = server_settings(scenario, version)?;
         let share = share_group(scenario, &spec, version)?;
         let mirror = mirror_task(scenario, &spec, version)?;
 
@@ -237,7 +239,7 @@ impl RealRunPlan {
             notes: [adaptations, notes(scenario, &spec)].concat(),
             partitions: all_partitions(&spec),
             checker,
-            feature,
+            format_options,
             server_properties: server_properties + &share.brokers,
             topic_properties: (0..spec.topics.len())
                 .map(|topic| topic_settings(scenario, &spec, topic))
@@ -539,6 +541,8 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
     let is_compressed = |(key, codec): (String, String)| {
         key == "compression.type" && !["none", "producer", "uncompressed"].contains(&&*codec)
     };
+    let level = scenario.file().setting(MetadataVersion::KEY);
+    let real = level.and_then(|level| version.profile.with_metadata_version(level));
     reject(
         "",
         &[
@@ -554,6 +558,7 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
                 "a cluster of more than 20 brokers",
                 spec.brokers.len() > BROKERS_MAX,
             ),
+            ("a [supervisor]", spec.supervisor.exists()),
             ("a custom [[rule]]", !scenario.file().rules.is_empty()),
             (
                 "compression.type",
@@ -562,7 +567,7 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
             ("more than one [[mirror]]", spec.lag.mirrors.len() > 1),
             (
                 "a change by `defects` or `fixed`, unlike the option --fixed,",
-                spec.profile.defects != version.profile.defects,
+                spec.profile.defects != real.as_ref().unwrap_or(&version.profile).defects,
             ),
         ],
     )?;
@@ -593,7 +598,12 @@ fn check_broker(broker: &BrokerSpec) -> Result<()> {
             ),
             ("fetches", broker.fetch_arrivals.is_some()),
             ("clock", broker.clock != usual.clock),
-            ("recovery.time", broker.recovery_time != usual.recovery_time),
+            (
+                "recovery.time",
+                broker
+                    .recovery_time
+                    .is_some_and(|time| !time.likely_max().is_zero()),
+            ),
             ("handover.time", broker.handover_time.is_some()),
             ("shutdown.time", broker.shutdown_time != usual.shutdown_time),
             ("disk.throughput", broker.machine.disk.is_some()),
@@ -721,7 +731,10 @@ fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
     let has_zookeeper = spec.profile.controller.has_zookeeper();
     let target = fault.effect.target();
     let has_role = matches!(target, Some(Target::One(BrokerRef::LeaderOf { .. })));
-    let has_id = matches!(target, Some(Target::One(BrokerRef::Id(_))));
+    let has_id = matches!(
+        target,
+        Some(Target::One(BrokerRef::Id(_) | BrokerRef::Random))
+    );
     let needs_id = fault.effect.device().is_some()
         || matches!(fault.effect, FaultEffect::Restarts(..))
         || (has_role && is_network_fault(fault));
@@ -752,7 +765,6 @@ fn check_fault(fault: &FaultSpec, spec: &ClusterSpec) -> Result<()> {
                 matches!(target, Some(Target::List(_))),
             ),
             (".concurrency", limits_concurrency),
-            (".broker: a random broker", fault.effect.has_random_broker()),
             (".broker: a role in place of an id", needs_id && !has_id),
             (
                 ".after: this event with ZooKeeper",
@@ -824,24 +836,31 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
         + &throttled_replicas(spec, topic)
 }
 
-/// Returns the lines for `server.properties`, and the feature level that the scenario sets.
-fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Option<String>)> {
-    let level = scenario.file().setting::<u32>(ELR_FEATURE);
-    let feature = match level {
-        Some(level) if version.is_at_least(4, 0) => Some(format!("{ELR_FEATURE}={level}")),
-        _ => None,
-    };
+/// Returns the lines for `server.properties`, and the options that format a cluster with the scenario's feature levels.
+fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Vec<String>)> {
+    let file = scenario.file();
+    let mut options = Vec::new();
+    let mut features = vec![MetadataVersion::KEY];
+    if let Some(level) = file.setting::<MetadataVersion>(MetadataVersion::KEY) {
+        options.push(format!("--release-version={level}"));
+    }
+    if let Some(level) = file.setting::<u32>(ELR_FEATURE)
+        && version.is_at_least(4, 0)
+    {
+        options.push(format!("--feature={ELR_FEATURE}={level}"));
+        features.push(ELR_FEATURE);
+    }
 
-    // `server_properties` writes a comment for each key that is not a broker setting. The ELR feature level is the only
-    // such key that can be applied. For any other key, the comment becomes the start of the error message.
-    let properties = scenario.file().server_properties();
+    // `server_properties` writes a comment for each key that is not a broker setting. Only the feature levels among them
+    // can be applied. For any other key, the comment becomes the start of the error message.
+    let properties = file.server_properties();
     let first_comment = properties
         .lines()
         .filter_map(|line| line.strip_prefix("# "))
-        .find(|comment| feature.is_none() || !comment.starts_with(ELR_FEATURE));
+        .find(|comment| !features.iter().any(|feature| comment.starts_with(feature)));
     match first_comment {
         Some(comment) => unsupported(format!("{comment}, and")),
-        None => Ok((properties, feature)),
+        None => Ok((properties, options)),
     }
 }
 

@@ -178,7 +178,7 @@ pub struct FaultStart {
     pub name: String,
     /// Milliseconds since the start of the scenario.
     pub at_ms: u64,
-    /// The broker that takes the role `subject`.
+    /// The broker that takes the role `subject` or `random`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<i32>,
 }

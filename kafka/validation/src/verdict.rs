@@ -478,6 +478,7 @@ mod tests {
     use isrlab_protocol::properties::Property;
     use isrlab_runner::{Plan, Strictness};
     use isrlab_scenarios::Scenario;
+    use isrlab_sim::engine::SimDuration;
     use isrlab_sim::event::Evaluation;
 
     use super::*;
@@ -612,9 +613,28 @@ mod tests {
     }
 
     #[test]
-    fn a_real_run_does_not_judge_one_topic() {
+    fn a_limit_with_of_is_judged_and_no_exit_excuses_a_loss() {
         let table = "[[expect]]\nthat = 'it'\nof = 'topic orders'\nholds = 'records_lost == 0'";
-        assert_eq!(exit_code(table, Strictness::Strict, |_, _| ()), 3);
+        let code = |lost, exited: &[i32]| {
+            exit_code(table, Strictness::Strict, |run, _| {
+                run.findings.producers[0].records.lost = lost;
+                run.exited.extend(exited);
+            })
+        };
+        assert_eq!([code(0, &[]), code(1, &[]), code(1, &[2])], [0, 1, 1]);
+    }
+
+    #[test]
+    fn a_limit_on_a_consumers_gap_is_judged() {
+        let table = "[[consumer]]\nname = 'reader'\n\
+                     [[expect]]\nthat = 'it'\nholds = 'consumer_gap_ms_max <= 5s'";
+        let code = |seconds| {
+            exit_code(table, Strictness::Exploration, |run, _| {
+                run.findings.reads.read = 500;
+                run.findings.consumer_gaps.longest = SimDuration::from_secs(seconds);
+            })
+        };
+        assert_eq!([4, 6].map(code), [0, 1]);
     }
 
     #[test]

@@ -97,6 +97,8 @@ impl Shape {
             controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
             outage_threshold: isrlab_sim::history::OUTAGE_THRESHOLD,
             ends_after_recovery: false,
+            supervisor: Default::default(),
+            has_warm_producers: false,
             checks_properties: false,
             invariants: Vec::new(),
             lag: LagSpec::default(),

@@ -236,7 +236,15 @@ impl<'a> Causes<'a> {
             FaultEffect::Brokers(_, BrokerFault::Stop(..) | BrokerFault::Pause(_)) => from == at,
             _ => false,
         });
-        [direct, self.shutdowns(at, broker)].concat()
+        let kill = self.latest(at, broker, &[KilledByProbe, KilledAfterGracePeriod]);
+        let by_supervisor = kill.filter(|&(since, _)| since == at);
+        let by_supervisor = by_supervisor.map(|_| "The supervisor killed it.".to_owned());
+        [
+            Vec::from_iter(by_supervisor),
+            direct,
+            self.shutdowns(at, broker),
+        ]
+        .concat()
     }
 
     /// Explains why a broker is down, paused or slow. Returns nothing for a healthy broker.
@@ -267,6 +275,7 @@ impl<'a> Causes<'a> {
         let ClusterSpec {
             profile,
             replication,
+            supervisor,
             ..
         } = self.run.spec;
         let is_shutting_down = matches!(
@@ -282,6 +291,24 @@ impl<'a> Causes<'a> {
         match kind {
             Halted => vec!["Its log is longer than its leader's (KAFKA-3410).".to_owned()],
             Stopped | Paused | ShuttingDown => self.of_failure(at, broker),
+            KilledByProbe => because(
+                format!(
+                    "It was paused or still starting for supervisor.liveness.timeout ({}).",
+                    supervisor.liveness_timeout.unwrap_or_default()
+                ),
+                self.of_unresponsive(at.saturating_sub(1), broker),
+            ),
+            KilledAfterGracePeriod => because(
+                format!(
+                    "Its shutdown took longer than supervisor.grace.period ({}).",
+                    supervisor.grace_period.unwrap_or_default()
+                ),
+                self.shutdowns(at, broker),
+            ),
+            RestartedBySupervisor => vec![format!(
+                "It was down for supervisor.restart.after ({}).",
+                supervisor.restart_after.unwrap_or_default()
+            )],
             RegistrationRefused => because(
                 "The session of its previous process has not ended yet.",
                 self.of_unresponsive(at, broker),

@@ -16,7 +16,8 @@ use isrlab_sim::history;
 use isrlab_sim::spec::invariant::InvariantSpec;
 use isrlab_sim::summary::metric::{Component, OverSeeds};
 use isrlab_sim::summary::{
-    DownForGood, FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RunSummary,
+    DownForGood, FormulaViolation, InvariantResult, LimitKind, MetricId, ReadAt, RestartLoop,
+    RunSummary,
 };
 use itertools::{Itertools, chain};
 
@@ -91,7 +92,20 @@ pub(crate) fn observations(
     }
     let harms = other_harms(cell, summary);
     seen.extend(harms.map(|fact| Observation::new(fact, Observed::Noted, "")));
+    seen.extend(restart_loops(summary));
     seen
+}
+
+/// Names each broker that the supervisor killed again and again while it started.
+fn restart_loops(summary: &RunSummary) -> Option<Observation> {
+    let mut clauses = summary
+        .restart_loops
+        .iter()
+        .map(|RestartLoop { broker, kills }| {
+            format!("the probe killed {kills} starts of broker {broker} in a row")
+        });
+    (!summary.restart_loops.is_empty())
+        .then(|| Observation::new(Fact::RestartLoop, Observed::Noted, clauses.join("; ")))
 }
 
 /// Names each broker that never came back after a restart, and the partitions that miss it.

@@ -56,6 +56,9 @@ pub struct PlanResults {
     /// The parts of the simulator that a run rests on, and that were not compared with real Kafka. A search lists none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_validated: BTreeSet<String>,
+    /// Whether any run [assumes](RunRecord::assumes_elr) that the cluster has eligible leader replicas.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub assumes_elr: bool,
     /// The behaviour of Kafka that a run lacks, and that would have changed its results. A search lists none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_simulated: BTreeSet<String>,
@@ -356,6 +359,7 @@ impl PlanResults {
             }
             sums.result.add(&record, &self.plan);
             self.not_validated.append(&mut record.not_validated);
+            self.assumes_elr |= record.assumes_elr;
 
             for runs in &self.judged {
                 let mut run = runs[record.cell].clone();
@@ -383,6 +387,7 @@ impl PlanResults {
             effects: Vec::new(),
             checks: Vec::new(),
             not_validated: BTreeSet::new(),
+            assumes_elr: false,
             not_simulated: BTreeSet::new(),
             judged: Vec::new(),
             seeds_missing: 0,

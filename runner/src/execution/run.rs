@@ -98,6 +98,7 @@ impl FinishedRun {
             lower_bounds: lower_bounds.map(|metric| metric.id).collect(),
             longer_duration_s,
             not_validated: unvalidated::parts(&cell.spec, &summary),
+            assumes_elr: summary.has_elected_from_elr && !cell.scenario.file().states_features(),
             files: Vec::new(),
         };
         FinishedRun {
@@ -322,6 +323,9 @@ pub struct RunRecord {
     /// The parts of the simulator that the run used, and that were not compared with real Kafka.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_validated: BTreeSet<String>,
+    /// Whether the run elected an eligible leader replica, although its scenario does not state that the cluster has them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub assumes_elr: bool,
     /// The name and the [checksum](crate::folder::checksum) of each file that the run wrote beside its part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<(String, u32)>,

@@ -52,6 +52,20 @@ pub(crate) fn parts(spec: &ClusterSpec, summary: &RunSummary) -> BTreeSet<String
         parts.insert(HANDOVER.to_owned());
     }
 
+    let is_killed = |fault: &&FaultSpec| {
+        fault
+            .effect
+            .stop()
+            .is_some_and(|how| how != spec::Stop::Shutdown)
+    };
+    let recovers_from_disk = spec
+        .brokers
+        .iter()
+        .any(|broker| broker.recovery_time.is_none() && broker.machine.disk.is_some());
+    if recovers_from_disk && (faults.iter().any(is_killed) || spec.supervisor.exists()) {
+        parts.insert("disks".to_owned());
+    }
+
     let has_librdkafka = spec
         .producers
         .iter()

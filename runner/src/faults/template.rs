@@ -64,11 +64,12 @@ pub(crate) fn duration(
     spec: &ClusterSpec,
 ) -> SimDuration {
     let or_zero = |value: Option<NonZeroDuration>| value.map_or(SimDuration::ZERO, Into::into);
-    let starts = spec
-        .brokers
-        .iter()
-        .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
-    let restart = RESTART_TIME + starts.max().unwrap_or_default();
+    let restarts = spec.brokers.iter().map(|broker| {
+        let closing = broker.shutdown_time.likely_max();
+        closing + broker.startup_time.likely_max() + spec.recovery_time(broker)
+    });
+    let downtime = spec.supervisor.restart_after.unwrap_or_default();
+    let restart = RESTART_TIME + downtime + restarts.max().unwrap_or_default();
 
     // Estimate the end of each fault from its latest start. A rolling restart takes one turn for each broker.
     let ends = faults.iter().map(|fault| {

@@ -20,6 +20,11 @@ const RUN_STEPS: f64 = 200.0;
 const STEP_SECONDS_MAX: f64 = 20e-6;
 /// Shorter work gets no estimate. This is a third of a minute, because an estimate can be three times too low.
 const LONG_SECONDS: f64 = 20.0;
+/// A command repeats a run with a fault to find why clients waited, to confirm a bug, and for its report. That adds up to
+/// this many runs. Only the run itself shows how many.
+const REPETITIONS_MAX: f64 = 5.0;
+/// With this many repetitions, the estimate for a single run is within a factor of three of both extremes.
+const USUAL_REPETITIONS: f64 = 1.5;
 /// The timing takes this share of the longest time that the steps can need, up to [`TIMING_MAX`].
 const TIMING_SHARE: f64 = 0.001;
 const TIMING_MAX: Duration = Duration::from_millis(350);
@@ -32,6 +37,21 @@ const THRESHOLD_RUNS: f64 = 100.0;
 
 /// Returns the CPU time of the current thread. A browser has no such clock, so the caller provides it.
 type CpuClock = fn() -> Duration;
+
+/// The CPU seconds of a plan.
+#[derive(Default)]
+struct Time {
+    /// The time of all its runs.
+    planned: f64,
+    /// The time of one repetition; 0 without a fault.
+    repetition: f64,
+}
+
+impl Time {
+    fn with(&self, repetitions: f64) -> f64 {
+        self.planned + repetitions * self.repetition
+    }
+}
 
 /// A cell that stands for many runs.
 struct TypicalRun {
@@ -156,30 +176,43 @@ impl Plan {
     /// # Errors
     /// If an option is invalid, or the plan has too much work.
     pub fn long_time(&self, clock: CpuClock) -> Result<Option<f64>, RunError> {
-        Ok(self
-            .time(LONG_SECONDS, clock)?
-            .filter(|&seconds| seconds >= LONG_SECONDS))
+        let time = self.time(LONG_SECONDS, clock)?;
+        let long = time.filter(|time| time.with(REPETITIONS_MAX) >= LONG_SECONDS);
+        Ok(long.map(|time| time.with(USUAL_REPETITIONS)))
     }
 
     /// Like [`Self::long_time`] for the plan with `--reduce`, however short it is; `None` if that changes nothing.
     pub fn reduced_time(&self, clock: CpuClock) -> Option<f64> {
+        if self.scenario.is_reduced() {
+            return None;
+        }
         let plan = self.clone().into_reduced().ok()?;
-        plan.reduction().filter(|_| !self.scenario.is_reduced())?;
-        plan.time(0.0, clock).ok()?
+        plan.reduction()?;
+        Some(plan.time(0.0, clock).ok()??.with(USUAL_REPETITIONS))
     }
 
     /// Times the typical runs, unless the steps cannot take `seconds_min`.
-    fn time(&self, seconds_min: f64, clock: CpuClock) -> Result<Option<f64>, RunError> {
+    fn time(&self, seconds_min: f64, clock: CpuClock) -> Result<Option<Time>, RunError> {
         let (typical, steps) = self.checked_work()?;
-        let longest = steps * STEP_SECONDS_MAX;
+        let runs = typical.first().map_or(1.0, |run| run.runs.max(1.0));
+        let longest = steps * STEP_SECONDS_MAX * (1.0 + REPETITIONS_MAX / runs);
         if longest < seconds_min || typical.is_empty() {
             return Ok(None);
         }
+
         let share = (longest.max(LONG_SECONDS) * TIMING_SHARE).min(TIMING_MAX.as_secs_f64());
         let limit = Duration::from_secs_f64(share / typical.len() as f64);
-        let times = typical
-            .iter()
-            .map(|run| Some(run.runs * run.time(limit, clock)? / typical.len() as f64));
-        Ok(times.sum())
+        let mut time = Time::default();
+        for run in &typical {
+            let Some(seconds) = run.time(limit, clock) else {
+                return Ok(None);
+            };
+            let weighted = seconds / typical.len() as f64;
+            time.planned += run.runs * weighted;
+            if !run.cell.spec.faults.is_empty() {
+                time.repetition += weighted;
+            }
+        }
+        Ok(Some(time))
     }
 }

@@ -194,6 +194,7 @@ facts! {
     LongEnough, Settling, "the run is long enough";
     Overload, Harm, "the cluster cannot keep up";
     SlowShutdown, Harm, "a controlled shutdown took more than a minute";
+    RestartLoop, Harm, "a broker was in a restart loop";
     UnfinishedOperation, Harm, "a fault with several steps, such as a rolling restart, did not finish";
     ConsumerBehind, Harm, "a consumer had not caught up at the end";
     WrongShareLag, Harm, "a share group's reported lag was wrong";

@@ -1,4 +1,4 @@
-//! Builds the brokers from `brokers = N`, `racks`, `[machine]` and the `[[broker]]` tables.
+//! Builds the brokers from `brokers = N`, `racks`, `[machine]`, `[supervisor]` and the `[[broker]]` tables.
 //!
 //! Each broker starts with the simulator's defaults. `[machine]` changes them for all brokers, and a
 //! `[[broker]]` table for one. With `brokers = N`, the ids 1 to N exist even without a table.
@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_sim::engine::Distribution;
-use isrlab_sim::spec::{BrokerSpec, MachineSpec, TimerPhases};
+use isrlab_sim::spec::{BrokerSpec, MachineSpec, SupervisorSpec, TimerPhases};
 use itertools::Itertools;
 
 use super::{check_order, clock, set};
@@ -65,6 +65,19 @@ pub(super) fn build(file: &ScenarioFile, root: &Location) -> Result<Vec<BrokerSp
     let mut brokers: Vec<_> = brokers.into_values().collect();
     assign_racks(&mut brokers, &file.racks, root)?;
     Ok(brokers)
+}
+
+/// Returns the times of `[supervisor]`.
+pub(super) fn supervisor(file: &ScenarioFile, root: &Location) -> Result<SupervisorSpec, Problem> {
+    let table = file.supervisor.unwrap_or_default();
+    if table.liveness_timeout.is_some() && table.restart_after.is_none() {
+        return root.entry("supervisor").refuse(
+            "liveness.timeout",
+            "kills brokers, but nothing starts them again",
+            "also supervisor.restart.after, such as \"10s\"",
+        );
+    }
+    Ok(table.into())
 }
 
 /// Deals out `racks` to the brokers in turn. A broker with a `broker.rack` keeps that rack.
@@ -146,6 +159,7 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
         fetch_records: table.fetch_records.clone().unwrap_or_default(),
         isr_check_first: table.isr_check_first.map(Duration::time),
         fetch_arrivals: table.fetches.as_deref().map(Duration::times),
+        recovery_time: table.recovery_time.map(Into::into),
         handover_time: table.handover_time.map(Into::into),
         heartbeat_phase: table.heartbeat_phase.map(Into::into),
         clock: clock(table.clock_offset, table.clock_drift_ppm),
@@ -166,7 +180,6 @@ fn broker(table: &Broker, at: &Location, defaults: BrokerSpec) -> Result<BrokerS
     set(&mut spec.io_threads, table.num_io_threads);
     set(&mut spec.first_fetch, table.first_fetch.map(Duration::time));
     set(&mut spec.startup_time, table.startup_time);
-    set(&mut spec.recovery_time, table.recovery_time);
     set(&mut spec.shutdown_time, table.shutdown_time);
     Ok(spec)
 }

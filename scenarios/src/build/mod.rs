@@ -243,6 +243,8 @@ impl Blueprint {
             lag: self.lag.clone(),
             invariants: self.invariants_under(&profile),
             ends_after_recovery: false,
+            supervisor: brokers::supervisor(&self.file, &self.root)?,
+            has_warm_producers: false,
             checks_properties: self
                 .file
                 .expectations

@@ -4,6 +4,7 @@
 //! overwrites the keys that the file gives, and converts it back. So a new setting needs no code here.
 
 use isrlab_protocol::Profile;
+use isrlab_protocol::profile::MetadataVersion;
 use isrlab_sim::spec::ReplicationSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -47,7 +48,7 @@ pub(super) fn apply_with_prefix<T: Serialize + DeserializeOwned>(
 }
 
 /// Applies the table to the profile's defaults.
-/// `eligible.leader.replicas.version` changes `profile` itself.
+/// `metadata.version` and `eligible.leader.replicas.version` change `profile` itself.
 pub(super) fn build(
     given: &Settings,
     at: &Location,
@@ -56,6 +57,9 @@ pub(super) fn build(
     let settings = apply(given, profile.defaults, at)?;
     let cluster = apply(given, ClusterSettings::default(), at)?;
 
+    if let Some(level) = cluster.metadata_version {
+        apply_metadata_version(level, &cluster, at, profile)?;
+    }
     if let Some(version) = cluster.eligible_leader_replicas_version {
         let Some(changed) = profile.with_elr(version == 1) else {
             let message = format!(
@@ -73,6 +77,30 @@ pub(super) fn build(
 
     check_fetch_wait(&settings, at, profile)?;
     Ok((settings, cluster))
+}
+
+/// Removes the rules from `profile` that a cluster with this `level` lacks.
+fn apply_metadata_version(
+    level: MetadataVersion,
+    cluster: &ClusterSettings,
+    at: &Location,
+    profile: &mut Profile,
+) -> Result<(), Problem> {
+    let key = MetadataVersion::KEY;
+    let Some(changed) = profile.with_metadata_version(level) else {
+        let message = format!("is {level}, with which {} does not start", profile.name());
+        let accepted = "at most the version of the brokers; with Kafka 4, at least 3.3";
+        return at.refuse(key, message, accepted);
+    };
+
+    let lacks_elr = level < MetadataVersion::ELR_POSSIBLE && !profile.controller.has_zookeeper();
+    if lacks_elr && cluster.eligible_leader_replicas_version == Some(1) {
+        let message = format!("is {level}, which has no eligible leader replicas");
+        let accepted = "at least 4.0-IV1, or eligible.leader.replicas.version = 0";
+        return at.refuse(key, message, accepted);
+    }
+    *profile = changed;
+    Ok(())
 }
 
 /// Refuses a `replica.fetch.wait.max.ms` above `replica.lag.time.max.ms`, as a Kafka broker does when it starts.

@@ -24,6 +24,7 @@ pub fn has_effect(key: &str, profile: &Profile) -> bool {
         }
         "broker.heartbeat.interval.ms"
         | "broker.session.timeout.ms"
+        | "metadata.version"
         | "initial.broker.registration.timeout.ms" => !profile.controller.has_zookeeper(),
         "zookeeper.session.timeout.ms" | "controller.partition.time" => {
             profile.controller.has_zookeeper()

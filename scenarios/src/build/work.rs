@@ -28,6 +28,8 @@ const TIMER_LENGTH_MIN: SimDuration = SimDuration::from_secs(10);
 const FETCH_PERIOD_MIN: SimDuration = SimDuration::from_micros(1);
 /// The shortest mean time between two sends of one producer.
 const SEND_PERIOD_MIN: SimDuration = SimDuration::from_nanos(10);
+/// The shortest period of a restart loop. A loop goes on while a run settles, and no supervisor is that fast.
+const RESTART_PERIOD_MIN: SimDuration = SimDuration::from_millis(100);
 /// The most steps of a run. They take about an hour, and are enough for a day of 100,000 sends per second.
 const STEPS_MAX: f64 = 1e10;
 /// The steps of one occurrence of a fault. Its effects and its events cost far more than a timer.
@@ -88,6 +90,16 @@ fn cycles<'a>(blueprint: &'a Blueprint, spec: &'a ClusterSpec) -> Vec<Cycle<'a>>
     cycles.extend(of_producers(blueprint, spec));
     cycles.extend(of_readers(root, spec));
     cycles.extend(of_faults(root, spec));
+
+    // In a restart loop, each broker is killed and started once in this period.
+    let supervisor = spec.supervisor;
+    if let Some((alive, down)) = supervisor.liveness_timeout.zip(supervisor.restart_after) {
+        let key = (root.entry("supervisor"), "restart.after");
+        let steps = FAULT_STEPS * spec.brokers.len();
+        let mut restarts = Cycle::timer(key, "restarts", alive + down, spec.duration, steps);
+        restarts.period_min = RESTART_PERIOD_MIN;
+        cycles.push(restarts);
+    }
     cycles
 }
 

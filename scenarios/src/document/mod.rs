@@ -241,6 +241,22 @@ impl Location {
         values.iter().zip(&self.entry(key).elements)
     }
 
+    /// Adds the location of a table that no file has to the array under `key`. It has the place of this table.
+    pub(crate) fn push_table(&mut self, key: &'static str) {
+        let mut table = Location {
+            entries: Vec::new(),
+            path: self.path.clone(),
+            elements: Vec::new(),
+            ..*self
+        };
+        table.path.key = key.into();
+        if !self.has(key) {
+            self.entries.push(table.clone());
+        }
+        let mut arrays = self.entries.iter_mut().filter(|at| at.path.key == key);
+        arrays.next().expect("it has the key").elements.push(table);
+    }
+
     /// Removes the elements of the array under `key` that are not kept, both from its `values` and here.
     pub(crate) fn retain<T>(
         &mut self,

@@ -41,10 +41,10 @@ const NAMED_SECTIONS: [&str; 8] = [
 ];
 
 /// The other sections that an override can name.
-const OTHER_SECTIONS: [&str; 5] = ["settings", "fuzz", "machine", "link", "rule"];
+const OTHER_SECTIONS: [&str; 6] = ["settings", "fuzz", "machine", "supervisor", "link", "rule"];
 
 /// Describes the keys that can be set, for error messages.
-const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; link.follower.KEY, \
+const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; supervisor.KEY; link.follower.KEY, \
                         link.producer.KEY, link.NAME.KEY; broker.ID.KEY; topic.NAME.KEY, producer.NAME.KEY, \
                         consumer.NAME.KEY, fault.NAME.KEY, mirror.NAME.KEY, share-group.NAME.KEY of an existing table; \
                         producer.KEY, consumer.KEY for all of them; rule.PARAMETER, rule.NAME.PARAMETER";
@@ -380,7 +380,7 @@ fn find_target<'t, 'a>(
         None => key.split_once('.').unwrap_or_default(),
     };
     match section {
-        "settings" | "fuzz" | "machine" => {
+        "settings" | "fuzz" | "machine" | "supervisor" => {
             return Ok(Target {
                 table: table_or_insert(root, section, span).ok_or(None)?,
                 schema: SchemaNode::section(section),

@@ -265,11 +265,12 @@ impl Expectation {
     /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
     /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
     pub fn bounds(&self, metric: MetricId) -> Option<(f64, f64)> {
-        let ExpectationTest::Metrics {
-            condition,
-            subset: None,
-        } = &self.check
-        else {
+        self.own_bounds(metric).filter(|_| self.subset().is_none())
+    }
+
+    /// Like [`Self::bounds`], for the results in `of` if it has that key.
+    pub fn own_bounds(&self, metric: MetricId) -> Option<(f64, f64)> {
+        let ExpectationTest::Metrics { condition, .. } = &self.check else {
             return None;
         };
         let (low, high) = metrics::limits(&condition.expression, metric);

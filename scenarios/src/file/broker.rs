@@ -93,7 +93,7 @@ pub struct Broker {
     /// to 3.75 s, at random; 3 s if `timer.phases` is `fixed`.
     #[serde(rename = "startup.time")]
     pub startup_time: Option<Delay>,
-    /// Extra startup time after a crash. Default: `"0s"`.
+    /// Extra startup time after an unclean stop. Default: the time to read its open segments at `disk.throughput`.
     #[serde(rename = "recovery.time")]
     pub recovery_time: Option<Delay>,
     /// How much longer it needs to resign or follow than to lead.

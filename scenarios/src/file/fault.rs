@@ -140,7 +140,7 @@ pub struct Fault {
     #[serde(rename = "for")]
     pub length: Option<NonZeroDuration>,
     /// Time until the process starts again. It counts from the fault; for `shutdown`, `rolling-restart` and
-    /// `broker-replacement`, from the end of the process. Default: never; immediately for a rolling restart,
+    /// `broker-replacement`, from the end of the process. Default: that of `[supervisor]` for a kill, or never; immediately for a rolling restart,
     /// a replacement and a mirror.
     #[serde(rename = "restart.after")]
     pub restart_after: Option<NonZeroDuration>,

@@ -37,6 +37,7 @@ mod rule;
 pub(crate) mod schema;
 mod settings;
 mod share_group;
+mod supervisor;
 mod topic;
 mod value;
 mod write;
@@ -63,6 +64,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 pub use settings::*;
 pub use share_group::*;
+pub use supervisor::Supervisor;
 pub use topic::*;
 pub use value::*;
 pub use write::*;
@@ -180,6 +182,8 @@ pub struct ScenarioFile {
     pub active_voter: Option<Node>,
     /// The network card and the disk of every broker. Default: no limits.
     pub machine: Option<Machine>,
+    /// What restarts and kills brokers, besides the faults. Default: nothing.
+    pub supervisor: Option<Supervisor>,
     /// Broker settings, the same on all brokers. Default: the defaults of each compared profile.
     #[schemars(with = "Option<BrokerKeys>")]
     pub settings: Option<Settings>,
@@ -273,6 +277,12 @@ impl ScenarioFile {
     /// Returns a value of `[settings]`; `None` if it is absent or of another type.
     pub fn setting<T: serde::de::DeserializeOwned>(&self, name: &str) -> Option<T> {
         self.settings.as_ref()?.get(name)
+    }
+
+    /// Whether it states a feature level that decides if the cluster has eligible leader replicas.
+    pub fn states_features(&self) -> bool {
+        let mut names = self.settings.iter().flat_map(Settings::names);
+        names.any(|name| ["metadata.version", "eligible.leader.replicas.version"].contains(&name))
     }
 
     /// Returns the background, in several lines; may be empty.

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_protocol::client::OffsetReset;
+use isrlab_protocol::profile::MetadataVersion;
 use isrlab_protocol::settings::ReplicationSettings;
 use isrlab_protocol::share::ShareSettings;
 use isrlab_protocol::timestamp::TimestampType;
@@ -220,11 +221,15 @@ pub(crate) struct ClusterSettings {
     /// 9223372036854775807 means no limit. Default: no limit; 1 hour from Kafka 4.0 on.
     #[serde(rename = "log.message.timestamp.after.max.ms")]
     pub log_message_timestamp_after_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// The feature level of a KRaft cluster whose [upgrade](versions.md#upgrades) is not finalised, such as `"3.9"`.
+    /// Default: that of a new cluster.
+    #[serde(rename = "metadata.version")]
+    pub metadata_version: Option<MetadataVersion>,
     /// 1 enables eligible leader replicas (ELR, KIP-966).
     ///
     /// Replicas that left the ISR while it was below `min.insync.replicas` may then be elected.
     /// This is the feature level that `kafka-features.sh` sets. Kafka 3.9 has a preview. Default:
-    /// `0`; `1` from Kafka 4.1 on, as in new clusters.
+    /// `0`; `1` from `metadata.version` 4.1 on, as in new clusters.
     #[serde(rename = "eligible.leader.replicas.version")]
     #[schemars(range(max = 1))]
     pub eligible_leader_replicas_version: Option<u32>,

@@ -173,7 +173,7 @@ pub struct ReplicationSettings {
     pub broker_session_timeout: SimDuration,
     /// A starting KRaft broker exits if it cannot register for this long.
     ///
-    /// It then stays down. If your brokers are restarted automatically, set a high value.
+    /// It then stays down, unless a `[supervisor]` starts it again.
     #[serde(
         rename = "initial.broker.registration.timeout.ms",
         with = "As::<Millis>"

@@ -218,7 +218,8 @@ pub struct BrokerChange {
     /// The `broker.id`.
     pub broker: i32,
     /// `stopped`, `halted`, `started`, `registration-refused`, `registration-timed-out`, `registered`, `fenced`,
-    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused`, `resumed`, `start-failed` or `raft-failed`.
+    /// `unfenced`, `shutting-down`, `shutdown-timed-out`, `paused`, `resumed`, `start-failed`, `raft-failed`,
+    /// `killed-by-probe`, `killed-after-grace-period` or `restarted-by-supervisor`.
     #[schemars(with = "String")]
     pub kind: BrokerChangeKind,
 }

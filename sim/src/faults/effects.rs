@@ -1,5 +1,6 @@
 //! What each [`FaultEffect`] does when it starts and when it ends, and why it may have changed nothing.
 
+use super::supervisor::Starter;
 use super::world::State;
 use super::{Injector, Stall, World};
 use crate::clients::MirrorTask;
@@ -31,25 +32,17 @@ impl<W: World> Injector<W> {
             FaultEffect::Brokers(_, ref fault) => {
                 let mut has_effect = false;
                 for &affected in brokers {
-                    let was_running = self.state().view.broker(affected).is_running();
+                    let had_process = self.state().view.broker(affected).has_process();
                     let applied = self.apply_to_broker(index, fault, affected);
                     self.world.propagate();
                     has_effect |= applied;
                     // A stopped broker that loses its disk counts as stopped by this fault from now on.
-                    let how = spec.effect.stop();
-                    let stops = how.is_some_and(|how| was_running || how == Stop::DiskLoss);
-                    if applied && stops {
-                        let broker = self.spec().brokers[affected].id;
-                        self.emit(Evidence::StoppedByFault { broker });
+                    if let BrokerFault::Stop(how, restart_after) = *fault
+                        && applied
+                        && (had_process || how == Stop::DiskLoss)
+                    {
+                        self.on_stopped(index, affected, how, restart_after);
                         stopped.push(affected);
-
-                        // The latest stop decides whether the broker restarts. For example, a crash during a controlled
-                        // shutdown cancels the restart that the shutdown had planned.
-                        if let BrokerFault::Stop(_, None) = fault {
-                            self.faults().never_restarted.insert(affected);
-                        } else {
-                            self.faults().never_restarted.remove(&affected);
-                        }
                     }
                 }
                 has_effect
@@ -95,11 +88,41 @@ impl<W: World> Injector<W> {
         }
     }
 
+    /// Records that the fault with this `index` has stopped a broker, and who starts it again.
+    ///
+    /// The latest stop decides that. For example, a crash during a controlled shutdown cancels the restart that the
+    /// shutdown had planned.
+    fn on_stopped(
+        &mut self,
+        index: u32,
+        stopped: BrokerIndex,
+        how: Stop,
+        restart_after: Option<SimDuration>,
+    ) {
+        let broker = self.spec().brokers[stopped].id;
+        self.emit(Evidence::StoppedByFault { broker });
+        self.faults().never_restarted.remove(&stopped);
+
+        match (restart_after, self.spec().supervisor.restarts_after(how)) {
+            (None, Some(wait)) => {
+                let end = self.now() + wait;
+                let fault = self.fault(index as usize);
+                if fault.applied == 0 {
+                    fault.first_end = Some(end);
+                }
+                return self.report_stop(stopped, Starter::Supervisor);
+            }
+            (None, None) => _ = self.faults().never_restarted.insert(stopped),
+            (Some(_), _) => {}
+        }
+        self.report_stop(stopped, Starter::Other);
+    }
+
     /// Starts a fault on one broker. Returns whether it had an effect.
     fn apply_to_broker(&mut self, index: u32, fault: &BrokerFault, affected: BrokerIndex) -> bool {
         use BrokerFault::*;
         match *fault {
-            Pause(_) if !self.state().view.broker(affected).is_running() => false,
+            Pause(_) if !self.state().view.broker(affected).has_process() => false,
             Pause(_) => {
                 self.world.pause(index, affected);
                 true
@@ -307,7 +330,7 @@ impl State<'_> {
     /// message.
     pub(super) fn obstacle(&self, effect: &FaultEffect, brokers: &[BrokerIndex]) -> &'static str {
         use BrokerFault::*;
-        let is_down = |&broker: &BrokerIndex| !self.view.broker(broker).is_running();
+        let is_down = |&broker: &BrokerIndex| !self.view.broker(broker).has_process();
 
         match effect {
             FaultEffect::Controller(..)

@@ -14,6 +14,7 @@ mod flush;
 mod occurrence;
 mod operator;
 mod scope;
+mod supervisor;
 mod triggers;
 mod world;
 
@@ -22,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::fault::Fault;
 use self::flush::Flushes;
 use self::operator::Operator;
+use self::supervisor::{LOOP_KILLS_MIN, Supervised};
 pub(crate) use self::world::{State, World};
 use crate::engine::{Scheduler, SimTime, Streams};
 use crate::environment::Environment;
@@ -29,7 +31,7 @@ use crate::event::{Event, Evidence, Observer};
 use crate::hardware::scheduled::Scheduled;
 use crate::spec::OperatorCommand::CancelReassignment;
 use crate::spec::{ClusterSpec, FailoverCause, FaultEffect};
-use crate::summary::{CutShort, RunSummary};
+use crate::summary::{CutShort, RestartLoop, RunSummary};
 use crate::view::View;
 use isrlab_protocol::controller::{BrokerIndex, PartitionIndex};
 use isrlab_protocol::node::{Broker, Host};
@@ -44,6 +46,8 @@ pub(crate) struct Faults {
     stalls: Vec<Stall>,
     last_fault: Option<SimTime>,
     never_restarted: BTreeSet<BrokerIndex>,
+    /// The supervisor's state of each broker.
+    supervised: Vec<Supervised>,
     /// The flushes that the topics' settings demand; `None` if they cannot matter in this run.
     flushes: Option<Flushes>,
 }
@@ -66,6 +70,7 @@ impl Faults {
             stalls: Vec::new(),
             last_fault: None,
             never_restarted: BTreeSet::new(),
+            supervised: vec![Supervised::default(); brokers.len()],
             flushes: spec
                 .has_relevant_flushes()
                 .then(|| Flushes::new(spec, brokers, streams)),
@@ -168,6 +173,17 @@ impl Faults {
             let end = fault.first_end?;
             (end > time).then(|| CutShort::Fault(fault.spec.name.clone(), end))
         })
+    }
+
+    /// Returns the brokers that have been in a restart loop.
+    pub(crate) fn restart_loops(&self, spec: &ClusterSpec) -> Vec<RestartLoop> {
+        let brokers = spec.brokers.iter().zip(&self.supervised);
+        let all = brokers.map(|(broker, state)| RestartLoop {
+            broker: broker.id,
+            kills: state.killed_starts_max,
+        });
+        all.filter(|of_broker| of_broker.kills >= LOOP_KILLS_MIN)
+            .collect()
     }
 
     /// Adds the operations to a summary, and how often each fault had an effect.

@@ -16,6 +16,7 @@
 
 use std::collections::VecDeque;
 
+use super::supervisor::Starter;
 use super::world::State;
 use super::{Injector, World};
 use crate::engine::SimDuration;
@@ -25,7 +26,7 @@ use crate::spec::{ManualElection, OperatorCommand, Reassignment, Restart, Wait};
 use crate::summary::{OperationSummary, StepUnit};
 use isrlab_protocol::controller::{BrokerIndex, Controller, ControllerOperation, PartitionIndex};
 use isrlab_protocol::node::broker::Disk;
-use isrlab_protocol::node::{Broker, DelayKind, IsrAuthor};
+use isrlab_protocol::node::{Broker, IsrAuthor};
 
 /// The time between two polls of the cluster. A shorter one starts the next step sooner, but costs more events.
 const POLL_INTERVAL: SimDuration = SimDuration::from_millis(100);
@@ -72,8 +73,6 @@ struct Restarts {
     /// The current broker, followed by the later ones.
     brokers: VecDeque<BrokerIndex>,
     phase: Phase,
-    /// The `shutdown.time` of the current broker, if the operator has shut it down.
-    shutdown_time: SimDuration,
     /// The partition that was unhealthy at the last poll. The next poll checks it first.
     last_unhealthy: u32,
 }
@@ -186,7 +185,6 @@ impl<W: World> Injector<W> {
             spec,
             brokers: brokers.iter().copied().collect(),
             phase: Phase::Stopping,
-            shutdown_time: SimDuration::ZERO,
             last_unhealthy: 0,
         };
         let skipped = 0;
@@ -335,7 +333,7 @@ impl<W: World> Injector<W> {
                         return Some(POLL_INTERVAL);
                     }
                     work.phase = Phase::Down;
-                    return Some(std::mem::take(&mut work.shutdown_time) + work.spec.after);
+                    return Some(work.spec.after);
                 }
 
                 (Phase::Down, wait) => {
@@ -372,7 +370,7 @@ impl<W: World> Injector<W> {
     }
 
     /// Tells a broker to stop, unless it is stopping already. Returns whether it has no process.
-    fn stop_broker(&mut self, index: BrokerIndex, work: &mut Restarts) -> bool {
+    fn stop_broker(&mut self, index: BrokerIndex, work: &Restarts) -> bool {
         let spec = &work.spec;
         let begins = self.world.broker(index, |broker, cx| {
             if spec.crashes {
@@ -387,12 +385,10 @@ impl<W: World> Injector<W> {
             let broker = self.spec().brokers[index].id;
             self.emit(Evidence::StoppedByFault { broker });
             self.end_killed_pauses(&[index]);
-        }
-        if begins && !spec.crashes {
-            work.shutdown_time = self.environment().machines[index].draw(DelayKind::Shutdown);
+            self.report_stop(index, Starter::Other);
         }
 
-        let is_down = !self.state().view.broker(index).is_running();
+        let is_down = !self.state().view.broker(index).has_process();
         if is_down && spec.replaces_disk {
             self.world.replace_disk(index);
         }

@@ -10,7 +10,7 @@ use super::network::Network;
 use super::scheduled::Scheduled;
 use crate::engine::sampler::Sampler;
 use crate::engine::{Distribution, RandomStream, SimDuration, SimTime, Streams};
-use crate::spec::{BrokerSpec, ReplicationSettings, TimerPhases};
+use crate::spec::{BrokerSpec, ReplicationSettings, TimerPhases, reading_time};
 use isrlab_protocol::node::{ConnectionId, DelayKind, Message};
 
 /// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
@@ -31,7 +31,8 @@ const SLOW_START_ONE_IN: u64 = 4;
 #[derive(Clone, Debug)]
 struct DelaySamplers {
     startup: Sampler,
-    recovery: Sampler,
+    /// `None` if the disk decides the time.
+    recovery: Option<Sampler>,
     reconnect: Sampler,
     metadata: Sampler,
     handover: Sampler,
@@ -55,6 +56,8 @@ pub(crate) struct Machine {
     service_time: Sampler,
     /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
+    /// `disk.throughput` in bytes per second; `None` for no limit.
+    disk_throughput: Option<u64>,
     /// The time at which each request handler becomes free.
     handlers_free_at: Vec<SimTime>,
     /// When the handlers were last saturated, or until when they will be.
@@ -96,11 +99,14 @@ impl Machine {
             asleep: BTreeMap::new(),
             service_time: sampler(spec.service_time, "service time"),
             disk_delay: SimDuration::ZERO,
+            disk_throughput: spec.machine.disk,
             handlers_free_at: vec![SimTime::ZERO; spec.io_threads as usize],
             saturated_until: None,
             delays: DelaySamplers {
                 startup: sampler(spec.startup_time, "startup time"),
-                recovery: sampler(spec.recovery_time, "recovery time"),
+                recovery: spec
+                    .recovery_time
+                    .map(|time| sampler(time, "recovery time")),
                 reconnect: sampler(ZOOKEEPER_RECONNECT, "time to reconnect"),
                 metadata: sampler(metadata, "metadata time"),
                 handover: sampler(spec.handover(settings), "handover time"),
@@ -120,7 +126,6 @@ impl Machine {
     pub(crate) fn draw(&mut self, delay: DelayKind) -> SimDuration {
         let sampler = match delay {
             DelayKind::Startup => &mut self.delays.startup,
-            DelayKind::Recovery => &mut self.delays.recovery,
             DelayKind::Reconnect => &mut self.delays.reconnect,
             DelayKind::Metadata => &mut self.delays.metadata,
             DelayKind::Handover => &mut self.delays.handover,
@@ -128,6 +133,15 @@ impl Machine {
             DelayKind::Backoff => &mut self.delays.backoff,
         };
         sampler.sample()
+    }
+
+    /// Returns the time to recover the logs: `recovery.time`, or else the time in which the disk reads `open_bytes`.
+    pub(crate) fn recovery_time(&mut self, open_bytes: &dyn Fn() -> u64) -> SimDuration {
+        match (&mut self.delays.recovery, self.disk_throughput) {
+            (Some(given), _) => given.sample(),
+            (None, Some(throughput)) => reading_time(open_bytes(), throughput),
+            (None, None) => SimDuration::ZERO,
+        }
     }
 
     /// Draws whether a new process reports a new disk before it asks to be unfenced.

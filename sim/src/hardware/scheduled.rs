@@ -37,6 +37,8 @@ pub(crate) enum Scheduled {
     FaultEnds(u32),
     /// The operator of the fault with this index polls the cluster, or has waited long enough.
     OperatorStep(u32),
+    /// The process of a broker has changed, or has reached a limit of the supervisor.
+    Supervise(BrokerIndex),
     /// A process with a controller has changed, or its ZooKeeper session may have expired.
     CheckQuorum,
     /// The voters have committed the entry for a command.

@@ -53,8 +53,8 @@ impl HistoryChecker {
                 self.gauges.on_obstacle(period, committed_at, &self.waits);
             }
 
-            // Kafka leaves it to an operator to start this broker again.
-            Change::Broker(change) if change.kind.is_exit() => {
+            // Kafka cannot recover until somebody starts this broker again.
+            Change::Broker(change) if change.kind.is_exit() || change.kind.is_kill() => {
                 self.recovery.broker_stopped(now, change.broker)
             }
             Change::FaultStarted {

@@ -58,6 +58,8 @@ pub struct DeliveryLimits {
     pub delivery_timeout: SimDuration,
     /// `max.block.ms`.
     pub max_block: SimDuration,
+    /// The time between the client's checks for expired requests; zero if it checks continuously.
+    pub scan_interval: SimDuration,
 }
 
 /// What the checker must know of a producer before the first event.

@@ -31,13 +31,15 @@ impl DeliveryLimits {
         let blocked_max = offer
             .blocked_by
             .map_or(SimDuration::ZERO, |_| self.max_block);
-        Some(if wait - self.delivery_timeout <= blocked_max {
-            Evaluation::Held
-        } else if now - overtaken_at <= self.delivery_timeout {
-            Evaluation::NotPromised(BEHIND_RETRY)
-        } else {
-            Evaluation::from(false)
-        })
+        Some(
+            if wait - self.delivery_timeout <= blocked_max + self.scan_interval {
+                Evaluation::Held
+            } else if now - overtaken_at <= self.delivery_timeout {
+                Evaluation::NotPromised(BEHIND_RETRY)
+            } else {
+                Evaluation::from(false)
+            },
+        )
     }
 }
 
@@ -51,6 +53,7 @@ mod tests {
         let deadline = DeliveryLimits {
             delivery_timeout: SimDuration::from_secs(30),
             max_block: SimDuration::from_secs(5),
+            scan_interval: SimDuration::ZERO,
         };
         let judge = |blocked_by, overtaken_s, now_s| {
             let offer = Offer {

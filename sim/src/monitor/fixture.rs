@@ -43,6 +43,8 @@ impl Fixture {
             profile,
             duration: SimDuration::from_secs(60),
             ends_after_recovery: false,
+            supervisor: Default::default(),
+            has_warm_producers: false,
             outage_threshold: SimDuration::from_secs(1),
             brokers: (1..=3).map(BrokerSpec::new).collect(),
             timer_phases: TimerPhases::Fixed,

@@ -455,7 +455,7 @@ pub enum LinkSet {
 
 impl LinkSet {
     /// Replaces its role, if it has one, by the brokers that have that role now.
-    pub(crate) fn resolve(&mut self, ids: &[i32]) {
+    pub fn resolve(&mut self, ids: &[i32]) {
         if let LinkSet::Connections(_, Some(target)) | LinkSet::OfBrokers(target) = self {
             *target = Target::List(ids.to_vec());
         }

@@ -13,6 +13,7 @@ mod lag;
 mod phases;
 mod quorum;
 mod storage;
+mod supervisor;
 mod validate;
 
 use std::sync::Arc;
@@ -31,6 +32,8 @@ pub use lag::{LagSpec, MirrorSpec, PartitionRef, ShareGroupSpec};
 pub use phases::TimerPhases;
 pub use quorum::{QuorumSpec, Voter};
 pub use storage::{BatchLimits, FlushPolicy, Retention, StorageSpec};
+pub use supervisor::SupervisorSpec;
+pub(crate) use supervisor::reading_time;
 pub use validate::SpecError;
 
 use crate::engine::{Distribution, SimDuration, SimTime};
@@ -94,6 +97,10 @@ pub struct ClusterSpec {
     pub links: LinksSpec,
     /// The faults to inject. Events identify a fault by its index in this list.
     pub faults: Vec<FaultSpec>,
+    /// What restarts and kills brokers, besides the faults.
+    pub supervisor: SupervisorSpec,
+    /// Whether each producer has written to all its partitions before time 0, as in a run on real brokers.
+    pub has_warm_producers: bool,
     /// Mirrors and share groups.
     pub lag: LagSpec,
     /// The link between each broker and the controller.
@@ -485,8 +492,8 @@ pub struct BrokerSpec {
     pub clock: ClockSpec,
     /// The time from the start of the broker's process until it registers and has loaded its logs.
     pub startup_time: Distribution,
-    /// The extra time to load the logs after an unclean shutdown.
-    pub recovery_time: Distribution,
+    /// The extra time to load the logs after an unclean shutdown. With `None`, the disk's throughput decides it.
+    pub recovery_time: Option<Distribution>,
     /// How much longer the broker needs to stop leading or to become a follower than to become a leader. With `None`,
     /// it is a random fraction of `metadata.time`.
     pub handover_time: Option<Distribution>,
@@ -526,7 +533,7 @@ impl BrokerSpec {
             fetch_records: Vec::new(),
             clock: ClockSpec::default(),
             startup_time: Self::startup_around(SimDuration::from_secs(3)),
-            recovery_time: Distribution::Constant(SimDuration::ZERO),
+            recovery_time: None,
             handover_time: None,
             shutdown_time: Distribution::Constant(SimDuration::ZERO),
             heartbeat_phase: None,

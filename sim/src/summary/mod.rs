@@ -78,6 +78,8 @@ pub struct RunSummary {
     pub brokers_not_back: Vec<DownForGood>,
     /// Whether another broker is due to restart, or has only just started. It may never come back either.
     pub has_pending_start: bool,
+    /// The brokers that the supervisor killed again and again while they started.
+    pub restart_loops: Vec<RestartLoop>,
     /// Whether a leader of the voters lacked a committed entry of the metadata log.
     pub has_lost_metadata: bool,
     /// Virtual time that the run covered, including the time in which it settled, nanoseconds.
@@ -145,6 +147,8 @@ pub struct RunSummary {
 
     /// Times the controller gave a partition another leader, or none.
     pub leader_changes: u64,
+    /// Whether the controller elected a leader from the eligible leader replicas.
+    pub has_elected_from_elr: bool,
     /// The longest controlled shutdown, including an unfinished one, nanoseconds.
     pub shutdown_max_ns: u64,
     /// The bugs that the brokers' state has shown, although they violate no guarantee.
@@ -183,6 +187,15 @@ pub struct RunSummary {
     pub exercised: Exercised,
     /// The records that met each fault.
     pub exposure: Exposure,
+}
+
+/// A broker that the liveness probe killed in several starts in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RestartLoop {
+    /// The `broker.id`.
+    pub broker: i32,
+    /// The most starts in a row that were killed.
+    pub kills: u32,
 }
 
 /// A broker that never returns.

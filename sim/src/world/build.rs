@@ -94,12 +94,15 @@ impl Cluster {
         let mirrors = (0..spec.lag.mirrors.len())
             .flat_map(|mirror| MirrorTask::all(mirror, spec, &network, &streams))
             .collect();
-        let brokers: Vec<_> = (0..)
+        let mut brokers: Vec<_> = (0..)
             .zip(partitions.replicas)
             .map(|(index, replicas)| {
                 Broker::running(BrokerIndex(index), replicas, &broker_epochs, offset)
             })
             .collect();
+        if spec.has_warm_producers {
+            brokers.iter_mut().for_each(Broker::assume_earlier_writes);
+        }
         let environment = create_environment(spec, &config, network, &brokers, &streams);
 
         let faults = Faults::new(spec, &brokers, &streams);
@@ -339,6 +342,7 @@ impl Cluster {
                     .then_some(DeliveryLimits {
                         delivery_timeout: producer.settings.delivery_timeout,
                         max_block: producer.settings.max_block,
+                        scan_interval: producer.settings.rules.request_scan_interval(),
                     }),
                 mirror_sources: spec
                     .copied_by(id)
@@ -563,6 +567,7 @@ fn create_environment(
         timestamps: Timestamps::new(spec),
         notifications: Default::default(),
         share_groups: Default::default(),
+        has_supervisor: spec.supervisor.exists(),
     }
 }
 

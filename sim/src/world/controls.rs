@@ -130,8 +130,9 @@ impl World for Controls<'_> {
 
         // A machine without power cannot close its connections, so its peers get the TCP resets only when it starts
         // again.
+        let node = &cluster.brokers[broker];
         let loses_power =
-            matches!(how, Stop::PowerLoss(_)) && cluster.brokers[broker].may_be_unflushed();
+            matches!(how, Stop::PowerLoss(_)) && (node.has_process() || node.may_be_unflushed());
         if loses_power {
             cluster.environment.machines[broker]
                 .resets

@@ -219,6 +219,7 @@ impl Cluster {
             Scheduled::StartRaft(broker, process) => {
                 self.quorum(observer).start_replica(broker, process)
             }
+            Scheduled::Supervise(broker) => self.injector(observer).supervise(broker),
             Scheduled::CheckQuorum => self.check_quorum(observer),
             Scheduled::AwaitMessage(fault) => self.injector(observer).await_message(fault),
             Scheduled::Flush(fault) => self.faults.flush(fault, &self.brokers),

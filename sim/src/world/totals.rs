@@ -52,6 +52,7 @@ impl Cluster {
         }
 
         self.faults.add_totals(&mut summary, view!(self));
+        summary.restart_loops = self.faults.restart_loops(&self.spec);
         summary.has_lost_metadata = self.voters.has_lost_metadata;
         summary.brokers_down_for_good = self
             .faults
@@ -91,7 +92,8 @@ impl Cluster {
         attempts.next().is_some_and(|&first| {
             attempts.next().is_some()
                 || !self.brokers[broker].is_running()
-                || self.now() - first > self.spec.quiet_time()
+                || (self.now() - first > self.spec.quiet_time()
+                    && !self.brokers[broker].is_recovering())
         })
     }
 

@@ -48,6 +48,7 @@ impl Script {
             linger: ms(0),
             retry_time: ms(120_000),
             deadline: Some(DeliveryLimits {
+                scan_interval: Default::default(),
                 delivery_timeout: ms(120_000),
                 max_block: ms(60_000),
             }),

@@ -9,6 +9,7 @@ mod lag;
 mod one_seed;
 mod outages;
 mod producers;
+mod production;
 mod settling;
 mod timers;
 mod timestamps;

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_protocol::profile::KafkaVersion;
+use isrlab_protocol::profile::MetadataVersion;
 use isrlab_scenarios::importer::{BROKER, is_setting};
 use itertools::Itertools;
 
-use super::{Dump, LoggedElr, Refusal, Section, is_name};
+use super::{Dump, Refusal, Section, is_name};
 use crate::entry::{Entry, Source};
 use crate::kafka::ELR;
 
@@ -28,9 +28,6 @@ const OPEN_BLOCKS_MAX: usize = 32;
 
 /// The settings that tell the nodes or clients of one log apart.
 const ID_NAMES: [&str; 3] = ["node.id", "broker.id", "client.id"];
-
-/// The first `metadata.version` that enables the ELR (`EligibleLeaderReplicasVersion` in Kafka 4.3).
-const ELR_BY_DEFAULT: KafkaVersion = KafkaVersion::new(4, 1);
 
 /// A line such as `kafka-1 | \tacks = -1`.
 struct LoggedSetting<'a> {
@@ -198,8 +195,8 @@ struct Log<'a> {
     /// The number of the latest line with a setting that follows a closing line, and so lacks its heading.
     stray_line: Option<usize>,
     release: Option<(String, usize)>,
-    feature_level: Option<(LoggedElr, usize)>,
-    metadata_version: Option<(KafkaVersion, usize)>,
+    has_elr: Option<(bool, usize)>,
+    metadata_version: Option<(MetadataVersion, usize)>,
 }
 
 impl<'a> Log<'a> {
@@ -262,9 +259,10 @@ impl<'a> Log<'a> {
             if let Some(block) = self.block_of(line, |block| block.owner.is_some()) {
                 block.release = Some((release, number));
             }
-        } else if let Some(level) = logged_feature_level(line) {
-            self.feature_level = Some((level, number));
-        } else if let Some(version) = logged_metadata_version(line) {
+        } else if let Some(has_elr) = logged_elr(line) {
+            self.has_elr = Some((has_elr, number));
+        }
+        if let Some(version) = logged_metadata_version(line) {
             self.metadata_version = Some((version, number));
         }
     }
@@ -298,11 +296,6 @@ impl<'a> Log<'a> {
             releases.clear();
         }
 
-        let old_metadata = self
-            .metadata_version
-            .filter(|&(version, _)| version < ELR_BY_DEFAULT);
-        let implied_elr = old_metadata.map(|(_, line)| (LoggedElr::OffByDefault, line));
-
         let mut sections = Vec::new();
         for (owner, block) in latest {
             self.check_whole(owner, block)?;
@@ -310,7 +303,8 @@ impl<'a> Log<'a> {
             sections.push(block.section(Dump {
                 owner,
                 release: release.or(self.release.as_ref()).cloned(),
-                elr: self.feature_level.or(implied_elr),
+                has_elr: self.has_elr,
+                metadata_version: self.metadata_version,
                 omits_clients,
                 ..Dump::default()
             }));
@@ -387,30 +381,45 @@ fn logging_owner(heading: &str) -> Option<&'static str> {
     Some(owner)
 }
 
-/// Parses the feature level of the ELR, as a controller logs it (`FeaturesPublisher`, `FeatureControlManager`).
-fn logged_feature_level(line: &str) -> Option<LoggedElr> {
-    let is_enabled = if let Some((_, features)) = line.split_once("Loaded new metadata ") {
+/// Parses whether the ELR is enabled, as a controller logs it (`FeaturesPublisher`, `FeatureControlManager`).
+fn logged_elr(line: &str) -> Option<bool> {
+    if let Some(levels) = finalized_features(line) {
         // The list omits a feature with the level 0.
-        let (_, levels) = features.split_once("finalizedFeatures={")?;
-        levels.contains(&format!("{ELR}=1"))
-    } else {
-        let (_, change) = line.split_once("Replayed a FeatureLevelRecord ")?;
-        let (_, level) = change.split_once(ELR)?;
-        level.starts_with(" to 1")
-    };
-    Some(if is_enabled {
-        LoggedElr::Enabled
-    } else {
-        LoggedElr::Disabled
-    })
+        return Some(levels.contains(&format!("{ELR}=1")));
+    }
+    let (_, change) = line.split_once("Replayed a FeatureLevelRecord ")?;
+    let (_, level) = change.split_once(ELR)?;
+    Some(level.starts_with(" to 1"))
 }
 
-/// Parses the `metadata.version` that a broker logs when it starts: `3.9-IV0`, or `Optional[4.0-IV3]` from Kafka 4.0 on.
-fn logged_metadata_version(line: &str) -> Option<KafkaVersion> {
-    let (_, rest) = line.split_once("Publishing initial metadata")?;
-    let (_, version) = rest.split_once("with metadata.version ")?;
-    let (numbers, _) = version.trim_start_matches("Optional[").split_once("-IV")?;
-    KafkaVersion::parse(numbers)
+/// Returns the rest of a controller's line from its list of feature levels on.
+fn finalized_features(line: &str) -> Option<&str> {
+    let (_, features) = line.split_once("Loaded new metadata ")?;
+    Some(features.split_once("finalizedFeatures={")?.1)
+}
+
+/// Parses a logged `metadata.version`: a number in a controller's list, a name in its records, or the name with which a
+/// broker starts. The latter is `3.9-IV0`, or `Optional[4.0-IV3]` from Kafka 4.0 on.
+fn logged_metadata_version(line: &str) -> Option<MetadataVersion> {
+    let word_after = |text: &str, mark| {
+        let (_, rest) = text.split_once(mark)?;
+        let word = rest
+            .trim_start_matches("Optional[")
+            .split([' ', ',', ']', '}'])
+            .next()?;
+        Some(word.trim_end().trim_end_matches('.').to_owned())
+    };
+    if let Some(levels) = finalized_features(line) {
+        return MetadataVersion::from_number(
+            word_after(levels, "metadata.version=")?.parse().ok()?,
+        );
+    }
+
+    let name = match line.split_once("Publishing initial metadata") {
+        Some((_, rest)) => word_after(rest, "with metadata.version "),
+        None => word_after(line, "FeatureLevelRecord setting metadata.version to "),
+    };
+    MetadataVersion::parse(&name?)
 }
 
 #[cfg(test)]

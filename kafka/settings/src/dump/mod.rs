@@ -18,6 +18,7 @@ mod described;
 mod logged;
 
 use super::entry::Entry;
+use isrlab_protocol::profile::MetadataVersion;
 
 /// The settings of one broker or client in a file.
 #[derive(Clone, Default)]
@@ -36,8 +37,10 @@ pub(super) struct Dump {
     pub owner: &'static str,
     /// The release of Kafka that the log names, and the number of that line.
     pub release: Option<(String, usize)>,
-    /// What the log says about the ELR, and the number of that line.
-    pub elr: Option<(LoggedElr, usize)>,
+    /// Whether a controller has logged that the ELR is enabled or disabled, and the number of that line.
+    pub has_elr: Option<(bool, usize)>,
+    /// The latest `metadata.version` in the log, and the number of that line.
+    pub metadata_version: Option<(MetadataVersion, usize)>,
     /// The broker in a heading of `kafka-configs`.
     pub broker: Option<i32>,
     /// Whether a broker's log also has the settings of clients, which are left out.
@@ -60,17 +63,6 @@ pub(super) enum DumpKind {
     Dynamic,
     /// The dynamic defaults of the cluster. The list may be empty.
     ClusterDefaults,
-}
-
-/// A log line about the eligible leader replicas (ELR, KIP-966).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LoggedElr {
-    /// A controller has logged the feature level 1.
-    Enabled,
-    /// A controller has logged the feature level 0.
-    Disabled,
-    /// A node has logged a `metadata.version` with which the ELR is off, unless an operator has enabled it.
-    OffByDefault,
 }
 
 /// The reason why a dump is refused, with the number of a line.

@@ -62,6 +62,7 @@ impl Readers {
             | "controller.quorum.retry.backoff.ms" => Readers::Both,
             ELR
             | "kraft.version"
+            | "metadata.version"
             | "follower.replication.throttled.rate"
             | "leader.replication.throttled.rate" => Readers::NoFile,
             _ if is_setting_of("group", name) && !is_setting_of(BROKER, name) => Readers::NoFile,

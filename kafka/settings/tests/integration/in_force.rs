@@ -485,7 +485,7 @@ fn a_log_that_shows_no_elr_differs_from_a_simulation_with_it() {
         "INFO Loaded new metadata Features(finalizedFeatures={metadata.version=33}, epoch=9).\n";
     let on = "INFO Replayed a FeatureLevelRecord setting feature eligible.leader.replicas.version to 1\n";
     for (head, lines, differs) in [
-        ("", [old, ""], true),
+        ("", [old, ""], false),
         (NO_ELR, [old, ""], false),
         ("", [old, new], false),
         ("", [on, old], false),
@@ -505,6 +505,29 @@ fn a_log_that_shows_no_elr_differs_from_a_simulation_with_it() {
         off.to_owned() + &log(CONTROLLER, ""),
     ];
     check("", &logs, "1 eligible.leader.replicas.version");
+}
+
+#[test]
+fn the_metadata_version_of_a_log_or_file_is_simulated() {
+    let started = "INFO Publishing initial metadata at offset X with metadata.version 3.9-IV0.\n";
+    let finalised = "INFO Replayed a FeatureLevelRecord setting metadata.version to 4.4-IV2\n";
+    let loaded = |features: &str| {
+        format!("INFO Loaded new metadata Features(finalizedFeatures={{{features}}}, epoch=9).\n")
+    };
+    let logged = |lines: &str| lines.to_owned() + &log(COMBINED, "");
+    let enabled = "eligible.leader.replicas.version=1, metadata.version=25";
+    for (text, has_elr) in [
+        (logged(""), true),
+        (logged(started), false),
+        (logged(&loaded("metadata.version=21")), false),
+        (logged(&loaded(enabled)), true),
+        (logged(&format!("{started}{finalised}")), true),
+        (file(COMBINED, "metadata.version=3.9-IV0"), false),
+    ] {
+        let scenario = check("", std::slice::from_ref(&text), "1");
+        let spec = scenario.cluster_spec(&scenario.selected()[0]).unwrap();
+        assert_eq!(spec.profile.has_elr(), has_elr, "{text}");
+    }
 }
 
 #[test]

@@ -13,6 +13,8 @@
 //! another broker is elected, and the old leader truncates. Surviving records are simply appended at the end of the
 //! run.
 
+mod gaps;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -93,6 +95,7 @@ pub(crate) fn check(plan: &RealRunPlan, run: &Observations<'_>) -> Findings {
     }
 
     name_stalls(run, &mut findings);
+    findings.consumer_gaps = gaps::measure(&plan.checker.consumers, run);
 
     // Reads of warm-up records, which were sent before the scenario started, are checked but not counted.
     findings.reads.read = findings.reads.read.saturating_sub(warm_up_reads(run));

@@ -1,4 +1,4 @@
-//! Predicts the blind runs with a failing controller, and scores the committed predictions.
+//! Predicts the blind runs with a failing controller or an older `metadata.version`, and scores the committed predictions.
 //! `recordings/controller/README.md` has the rule.
 
 use isrlab_scenarios::Scenario;
@@ -16,6 +16,7 @@ fn versions(group: &str, scenario: &Scenario) -> Vec<Version> {
     let has_zookeeper = scenario.profiles()[0].controller.has_zookeeper();
     let names: &[&str] = match group {
         "controller" => &["3.7.2", "3.9.2", "4.4.0"],
+        "upgrade" => &["4.4.0"],
         _ if has_zookeeper => &["2.8.2", "3.9.2"],
         _ => &["3.9.2", "4.4.0"],
     };
@@ -163,6 +164,11 @@ fn the_blind_runs_with_two_faults_have_their_documented_score() {
 }
 
 #[test]
+fn the_blind_runs_with_an_older_level_have_their_documented_score() {
+    assert_has_documented_score("upgrade");
+}
+
+#[test]
 fn a_stored_prediction_keeps_every_seed() {
     let seeds = [
         ("1→2 | lost", 9),
@@ -184,4 +190,10 @@ fn a_stored_prediction_keeps_every_seed() {
 fn runs_with_a_failing_controller_have_their_documented_results() {
     assert_is_documented("controller");
     assert_is_documented("two-faults");
+}
+
+#[test]
+#[ignore = "slow: .ci/full searches"]
+fn runs_with_an_older_level_have_their_documented_results() {
+    assert_is_documented("upgrade");
 }

@@ -16,6 +16,7 @@ healthy 4.4.0 settings.compression.type=gzip => compression.type
 reassignment-limited 4.4.0 topic.cold.compression.type=gzip => compression.type
 healthy 4.4.0 settings.log.retention.hours=1 => retention.ms
 healthy 4.4.0 settings.log.segment.bytes=2MB => segment limit
+healthy 4.4.0 supervisor.restart.after=5s => [supervisor]
 healthy 4.4.0 broker.1.startup.time=20s => broker.1.startup.time
 quorum-lost 4.4.0 controller.voters=[1] => three or more brokers
 quorum-lost 4.4.0 link.controller.latency=5ms => controller.voters with link.controller

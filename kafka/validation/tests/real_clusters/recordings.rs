@@ -223,6 +223,7 @@ fn the_summary_has_the_tally_of_every_table() {
         "corrections",
         "controller",
         "two-faults",
+        "upgrade",
         "versions",
         "faults",
         "outcomes",

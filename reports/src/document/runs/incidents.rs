@@ -200,9 +200,7 @@ fn note(run: &RunDetails) -> Option<String> {
         if event.kind == BrokerChangeKind::Halted {
             let broker = event.broker;
             let at = human::moment(ms(event.at_ns));
-            clauses.push(format!(
-                "broker {broker} halted at {at} and stayed down (KAFKA-3410)"
-            ));
+            clauses.push(format!("broker {broker} halted at {at} (KAFKA-3410)"));
         }
     }
 

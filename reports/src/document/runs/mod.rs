@@ -240,7 +240,9 @@ fn events(results: &PlanResults, details: &Details) -> Section {
     let facts = facts.filter(|total| !total.check.is(Fact::LagUnknown));
     let by_fact = grouped(facts.map(|total| (&total.check.name, total)));
     let facts = by_fact.into_iter().map(|(fact, totals)| {
-        fact.clone() + &problems::which_cells(results, &checks::Group { totals })
+        let evidence = totals[0].check.evidence.clone();
+        let clause = fact.clone() + &problems::which_cells(results, &checks::Group { totals });
+        human::joined(&clause, ": ", &evidence)
     });
 
     let outages = results
@@ -522,9 +524,17 @@ fn caveats(results: &PlanResults) -> impl Iterator<Item = String> {
         unused,
         missing,
         parts,
+        assumed_elr(results),
         rates,
         clients::differences(specs)
     )
+}
+
+/// Says that the result depends on the eligible leader replicas, unless the scenario states that it has them.
+fn assumed_elr(results: &PlanResults) -> Option<String> {
+    let note = "A leader came from the eligible leader replicas (ELR). An upgraded cluster has them only after the \
+                upgrade is finalised; set metadata.version to its level.";
+    results.assumes_elr.then(|| note.to_owned())
 }
 
 /// Says that a search has replaced the scenario's faults, and names the checks that need them; `None` if it had none.

@@ -362,6 +362,7 @@ fn caveats(results: &PlanResults, ranking: &Ranking, cases: &Cases) -> Vec<Strin
         let parts = results.not_validated.iter().join(", ");
         sentences.push(format!("Not validated against real Kafka: {parts}."));
     }
+    sentences.extend(super::assumed_elr(results));
     sentences
 }
 

@@ -312,6 +312,7 @@ fn add_up(plan: &Plan, records: Records<'_>) -> Result<(PlanResults, Ranking), R
         result.add(&record, plan);
         result.cell = combination;
         results.not_validated.append(&mut record.not_validated);
+        results.assumes_elr |= record.assumes_elr;
         let of_run = record.checks.into_iter().map(|check| CheckTotal {
             cell: Some(record.cell),
             ..CheckTotal::of_searched_run(check, record.seed)

@@ -144,7 +144,8 @@ impl Health {
         event: &Event<'_>,
     ) {
         use BrokerChangeKind::{
-            RaftFailed, RegistrationTimedOut, StartFailed, Started, Stopped, Unfenced,
+            KilledAfterGracePeriod, KilledByProbe, RaftFailed, RegistrationTimedOut, StartFailed,
+            Started, Stopped, Unfenced,
         };
         if let Event::Change(Change::Broker(change)) = event {
             if matches!(change.kind, Stopped | BrokerChangeKind::Fenced | Unfenced) {
@@ -201,7 +202,14 @@ impl Health {
                 _ = self.starting.insert(broker)
             }
             Event::Change(Change::Broker(change))
-                if matches!(change.kind, RegistrationTimedOut | StartFailed | RaftFailed) =>
+                if matches!(
+                    change.kind,
+                    RegistrationTimedOut
+                        | StartFailed
+                        | RaftFailed
+                        | KilledByProbe
+                        | KilledAfterGracePeriod
+                ) =>
             {
                 self.starting.insert(change.broker);
             }

@@ -20,7 +20,9 @@ use super::Blueprint;
 use super::work::producer_tables;
 use crate::allow::check_names::CheckNames;
 use crate::document::Location;
-use crate::file::{Arrivals, Bytes, Consumer, Partitioner, Producer, Rate, ScenarioFile, Topic};
+use crate::file::{
+    Arrivals, Broker, Bytes, Consumer, Partitioner, Producer, Rate, ScenarioFile, Topic,
+};
 use crate::text::source::Sources;
 
 /// A producer may send once a second to each partition, and at least this often.
@@ -348,6 +350,8 @@ impl Blueprint {
             topics.contains_key(&index)
         });
 
+        self.keep_recovery_times(&mut file, &mut root);
+
         root.retain("expect", &mut file.expectations, |index, _| {
             !self.expectations[index].needs_full_load()
         });
@@ -359,6 +363,30 @@ impl Blueprint {
             .filter(|name| names.check_allowed(name).is_ok());
         file.allow = allowed.cloned().collect();
         Some((file, root))
+    }
+
+    /// Gives each broker of the copy the time that its disk needs to recover the logs of the full cluster.
+    fn keep_recovery_times(&self, file: &mut ScenarioFile, root: &mut Location) {
+        let Ok(full) = self.cluster(&self.compare[0]) else {
+            return;
+        };
+        for broker in &full.brokers {
+            let time = full.recovery_time(broker);
+            if broker.recovery_time.is_some() || time.is_zero() {
+                continue;
+            }
+
+            let own = file.brokers.iter().position(|table| table.id == broker.id);
+            let index = own.unwrap_or_else(|| {
+                root.push_table("broker");
+                file.brokers.push(Broker {
+                    id: broker.id,
+                    ..Broker::default()
+                });
+                file.brokers.len() - 1
+            });
+            file.brokers[index].recovery_time = Some(time.into());
+        }
     }
 }
 

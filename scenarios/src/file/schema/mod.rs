@@ -35,9 +35,10 @@ pub(crate) fn alternatives(key: &str) -> &'static [&'static str] {
 }
 
 /// The tables below the top level, in the order of the reference page.
-const TABLES: [&str; 18] = [
+const TABLES: [&str; 19] = [
     "Settings",
     "Machine",
+    "Supervisor",
     "Broker",
     "Topic",
     "Producer",

@@ -62,6 +62,12 @@ pub struct ClientRules {
 }
 
 impl ClientRules {
+    /// Returns how long a request gets even if its records expire. librdkafka looks for such requests only once a second
+    /// (`rd_kafka_broker_timeout_scan`).
+    pub fn request_scan_interval(&self) -> SimDuration {
+        SimDuration::from_secs(self.is_librdkafka.into())
+    }
+
     /// Returns the retry backoff after this many failed attempts. In newer clients it grows from `first` to `max`.
     fn backoff(&self, first: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
         if self.exponential_backoff {

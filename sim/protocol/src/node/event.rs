@@ -307,9 +307,9 @@ impl IsrAuthor {
 named_enum! {
     /// A change in the life cycle of a broker.
     pub enum BrokerChangeKind: "broker change" {
-        /// The process ended.
+        /// The process ended. In a controlled shutdown it serves nothing more, and still closes its logs.
         Stopped = "stopped",
-        /// The broker stopped itself and stays down (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
+        /// The broker stopped itself (KAFKA-3410). Follows [`BrokerChangeKind::Stopped`].
         Halted = "halted",
         /// A new process started.
         Started = "started",
@@ -336,13 +336,24 @@ named_enum! {
         StartFailed = "start-failed",
         /// Its replica of the metadata log met a fatal error, so it exits. Precedes [`BrokerChangeKind::Stopped`].
         RaftFailed = "raft-failed",
+        /// The supervisor's liveness probe kills the process. Precedes [`BrokerChangeKind::Stopped`].
+        KilledByProbe = "killed-by-probe",
+        /// The supervisor kills a shutdown that takes too long. Precedes [`BrokerChangeKind::Stopped`].
+        KilledAfterGracePeriod = "killed-after-grace-period",
+        /// The supervisor starts a broker that is down. Precedes [`BrokerChangeKind::Started`].
+        RestartedBySupervisor = "restarted-by-supervisor",
     }
 }
 
 impl BrokerChangeKind {
-    /// Whether the process exits by itself. Kafka leaves it to an operator to start it again.
+    /// Whether the process exits by itself. Kafka leaves it to an operator or a supervisor to start it again.
     pub fn is_exit(self) -> bool {
         use BrokerChangeKind::*;
         matches!(self, RegistrationTimedOut | StartFailed | RaftFailed)
+    }
+
+    /// Whether the supervisor kills the process.
+    pub fn is_kill(self) -> bool {
+        matches!(self, Self::KilledByProbe | Self::KilledAfterGracePeriod)
     }
 }

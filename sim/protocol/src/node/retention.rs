@@ -64,6 +64,16 @@ impl Retention {
     }
 }
 
+/// Returns the size of the active segment of a log with `log_bytes`. In a log of several segments, we assume that it is
+/// half full, which is the mean over many partitions.
+pub fn open_segment_bytes(log_bytes: u64, segment_bytes: u32) -> u64 {
+    if log_bytes <= segment_bytes.into() {
+        log_bytes
+    } else {
+        u64::from(segment_bytes) / 2
+    }
+}
+
 /// The state of a segment after the append that ended at `end`.
 #[derive(Clone, Copy, Debug)]
 struct Segment {

@@ -10,6 +10,7 @@
 mod client;
 mod defect;
 mod kafka_version;
+mod metadata_version;
 mod subject;
 mod versions;
 
@@ -19,6 +20,7 @@ use std::sync::Arc;
 pub use client::{ClientProfile, UnknownClientVersion};
 pub use defect::{Defect, Defects, Fix};
 pub use kafka_version::KafkaVersion;
+pub use metadata_version::MetadataVersion;
 
 use super::client::ProducerSettings;
 use super::controller::kraft::{RestartRule, ShrinkRule};
@@ -374,11 +376,11 @@ impl Profile {
         let mut controller = self.controller;
         match &mut controller {
             ControllerRules::Kraft(rules) => {
-                rules.shrink = if defects.contains(Defect::Kafka15021) {
-                    ShrinkRule::RaisesEpochIfWanted
-                } else {
-                    ShrinkRule::KeepsEpoch
-                };
+                if defects.contains(Defect::Kafka15021) {
+                    rules.shrink = ShrinkRule::RaisesEpochIfWanted;
+                } else if rules.shrink == ShrinkRule::RaisesEpochIfWanted {
+                    rules.shrink = ShrinkRule::KeepsEpoch;
+                }
                 rules.alter_partition_version = alter_partition_version;
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
 

@@ -82,6 +82,7 @@ impl Stats {
         self.departures[partition].assigned = change.replicas;
         if change.changes_leader() {
             self.totals.leader_changes += 1;
+            self.totals.has_elected_from_elr |= change.elects_from_elr();
         }
     }
 

@@ -130,6 +130,11 @@ pub(crate) struct Transition {
 }
 
 impl Transition {
+    /// Whether the new leader was an eligible leader replica.
+    pub(crate) fn elects_from_elr(&self) -> bool {
+        self.elected.is_some_and(|slot| self.old_elr.contains(slot))
+    }
+
     /// Compares the controller's new `state` with the `old` one.
     pub(crate) fn new(
         old: &PartitionRecord,

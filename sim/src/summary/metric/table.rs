@@ -135,28 +135,28 @@ metrics! {
     RecoveryMs {
         name: "recovery_ms", label: "time to resync", prominence: Main,
         unit: Milliseconds, over_seeds: Mean, read_at: EndOfLoad,
-        needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
+        needs: Brokers, on_real_brokers: Harm, premise: RAN,
         read: time_to_sync,
         doc: "Time until all replicas were in sync. It counts from when the first was missing or being added; 0 if none was.",
     }
     OutOfSyncPeriods {
         name: "out_of_sync_periods", label: "periods out of sync", prominence: Main,
         unit: Count, over_seeds: Mean, read_at: EndOfLoad,
-        needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
+        needs: Brokers, on_real_brokers: Harm, premise: RAN,
         read: |run| count(run.history.health.out_of_sync_periods),
         doc: "Separate periods in which any replica was out of sync. `recovery_ms` spans all of them, and the time between them.",
     }
     OutOfSyncMsMax {
         name: "out_of_sync_ms_max", label: "longest time out of sync", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: EndOfLoad,
-        needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
+        needs: Brokers, on_real_brokers: Harm, premise: RAN,
         read: longest_out_of_sync,
         doc: "Longest of the periods in `out_of_sync_periods`.",
     }
     RecoveryAfterFaultsMs {
         name: "recovery_after_faults_ms", label: "recovery after faults", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: EndOfLoad,
-        needs: Brokers, on_real_brokers: Unobserved, premise: RAN,
+        needs: Brokers, on_real_brokers: Harm, premise: RAN,
         read: recovery_after_faults,
         doc: "Longest time from the end of a fault until every partition had a leader, a full ISR and no outage, and kept that until the next fault. Time in which a fault is active or a broker starts does not count.",
     }
@@ -497,35 +497,35 @@ metrics! {
     ProduceLatencyMeanMs {
         name: "produce_latency_mean_ms", label: "mean latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Harm, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.mean_ns),
         doc: "Mean produce latency: the time from `send` to the acknowledgement. Long waits of failed or pending records count, too.",
     }
     ProduceLatencyP50Ms {
         name: "produce_latency_p50_ms", label: "median latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Harm, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.p50_ns),
         doc: "Median produce latency, within 0.1 %.",
     }
     ProduceLatencyP99Ms {
         name: "produce_latency_p99_ms", label: "p99 latency", prominence: Main,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Harm, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.p99_ns),
         doc: "99th percentile of produce latency, within 0.1 %.",
     }
     ProduceLatencyP999Ms {
         name: "produce_latency_p999_ms", label: "p99.9 latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Mean, read_at: Settled,
-        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Harm, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.p999_ns),
         doc: "99.9th percentile of produce latency, within 0.1 %.",
     }
     ProduceLatencyMaxMs {
         name: "produce_latency_max_ms", label: "highest latency", prominence: Detail,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: Brokers, on_real_brokers: Unobserved, premise: ACKNOWLEDGED,
+        needs: Brokers, on_real_brokers: Harm, premise: ACKNOWLEDGED,
         read: |run| latency(run, |quantiles| quantiles.max_ns),
         doc: "Longest produce latency.",
     }
@@ -597,7 +597,7 @@ metrics! {
     ConsumerGapMsMax {
         name: "consumer_gap_ms_max", label: "longest consumer pause", prominence: Main,
         unit: Milliseconds, over_seeds: Max, read_at: Settled,
-        needs: Consumers, on_real_brokers: Unobserved, premise: CONSUMED,
+        needs: Consumers, on_real_brokers: Harm, premise: CONSUMED,
         read: consumer_gap,
         doc: "Longest time in which a consumer received no records of a partition although there were new ones, in the leader's log or on their way to it. It can include `fetch.max.wait.ms`.",
     }

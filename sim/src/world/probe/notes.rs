@@ -211,6 +211,15 @@ impl Notes {
                 BrokerChangeKind::Halted | BrokerChangeKind::RaftFailed => {
                     _ = self.stopped_by.remove(&change.broker)
                 }
+                // An active fault has made it unresponsive, or else it still recovers from the one that stopped it.
+                BrokerChangeKind::KilledByProbe => {
+                    let fault = self.latest(|_, occurrence| {
+                        occurrence.end == SimTime::MAX
+                            && occurrence.scope.affects_broker(change.broker)
+                    });
+                    self.stopped_by
+                        .extend(fault.map(|fault| (change.broker, fault)));
+                }
                 BrokerChangeKind::RegistrationRefused => {
                     _ = self.unregistered.insert(change.broker)
                 }

@@ -2,7 +2,7 @@
 
 use super::Quorum;
 use crate::engine::{SimDuration, SimTime};
-use crate::event::Change;
+use crate::event::{BrokerChangeKind, Change};
 use crate::hardware::scheduled::NodeId;
 use crate::spec::{BrokerFault, FaultEffect, FaultSpec, Stop};
 use isrlab_protocol::controller::BrokerIndex;
@@ -65,7 +65,7 @@ impl Quorum<'_> {
                     self.environment
                         .effects(NodeId::Broker(broker), self.config, self.observer);
                 effects.call(self.arena, |cx| {
-                    self.brokers[broker].exit_after_raft_error(cx)
+                    self.brokers[broker].kill(BrokerChangeKind::RaftFailed, cx)
                 });
             }
             None => {
@@ -151,6 +151,7 @@ impl Quorum<'_> {
                     if how == Stop::DiskLoss {
                         self.replace_member_disk(id);
                     }
+                    let restart_after = restart_after.or(self.spec.supervisor.restarts_after(how));
                     self.voters.member(id).starts_at =
                         restart_after.map(|after| now + after + startup);
                     self.set_member_timer(id);

@@ -100,6 +100,8 @@ pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> C
         quorum: Default::default(),
         controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
         ends_after_recovery: false,
+        supervisor: Default::default(),
+        has_warm_producers: false,
         checks_properties: false,
         outage_threshold: ms(1_000),
         invariants: Vec::new(),

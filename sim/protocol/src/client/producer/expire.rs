@@ -2,12 +2,29 @@
 //!
 //! One timer serves all batches. A queued batch that expires is released immediately. A batch in flight
 //! is reported as failed too, but stays in its request until a response arrives or the connection closes.
+//!
+//! librdkafka forms a batch only when it sends it, so each queued record expires by itself (`rd_kafka_msgq_age_scan`).
+//! Here the expired records leave their batch instead, unless a leader may already have appended that batch.
+
+use std::collections::VecDeque;
 
 use super::{ANY_BROKER, Producer, ProducerEffects, ProducerTimer};
 use crate::ProduceError;
 use crate::client::ProducerTimeout;
 use crate::client::batch::{BatchId, RequestKind};
+use crate::produce::sequence_after;
 use crate::time::{SimDuration, SimTime};
+
+/// The shortest time between two cuts of one batch. It bounds the events at a high rate.
+const CUT_INTERVAL: SimDuration = SimDuration::from_millis(10);
+
+/// Records that have joined a queued batch of librdkafka after its first ones.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Arrival {
+    pub at: SimTime,
+    /// See [`ProducerBatch::first_record`](crate::client::ProducerBatch::first_record).
+    pub first_record: u64,
+}
 
 impl Producer {
     /// Returns the time after which a batch expires. Before 2.1 only the wait in the queue counts.
@@ -33,7 +50,7 @@ impl Producer {
         }
     }
 
-    fn expires_at(&self, id: BatchId) -> SimTime {
+    pub(super) fn expires_at(&self, id: BatchId) -> SimTime {
         let batch = &self.batches[id];
         let since = if self.settings.rules.delivery_timeout {
             batch.created
@@ -52,6 +69,11 @@ impl Producer {
             while let Some(id) = self.queues[partition].batches.front() {
                 if self.expires_at(id) > effects.now() {
                     next_expiry = next_expiry.min(self.expires_at(id));
+                    break;
+                }
+                if self.cut_expired_records(id, effects) {
+                    let due = self.expires_at(id).max(effects.now() + CUT_INTERVAL);
+                    next_expiry = next_expiry.min(due);
                     break;
                 }
                 self.queues[partition].batches.pop_front(&self.batches);
@@ -80,6 +102,50 @@ impl Producer {
         self.needs_rebuild = true;
     }
 
+    /// Returns the later arrivals of a batch of librdkafka, oldest first.
+    pub(super) fn arrivals(&mut self, id: BatchId) -> &mut VecDeque<Arrival> {
+        let count = self.later_arrivals.len().max(id as usize + 1);
+        self.later_arrivals.resize_with(count, VecDeque::new);
+        &mut self.later_arrivals[id as usize]
+    }
+
+    /// Fails only the expired records of an expired batch that is not in flight. Returns whether the batch has any
+    /// other records, and may keep them. If not, it changes nothing that counts.
+    pub(super) fn cut_expired_records(
+        &mut self,
+        id: BatchId,
+        effects: &mut impl ProducerEffects,
+    ) -> bool {
+        let whole = self.batches[id];
+        if !self.settings.rules.is_librdkafka || whole.may_be_stored {
+            return false;
+        }
+        let expired_until = effects.now() - self.lifetime();
+        let arrivals = self.arrivals(id);
+        arrivals.drain(..arrivals.partition_point(|arrival| arrival.at <= expired_until));
+        let Some(rest) = arrivals.pop_front() else {
+            return false;
+        };
+
+        let records = (rest.first_record - whole.first_record) as u32;
+        let bytes = (whole.bytes - self.header_bytes()) / whole.records * records;
+        let batch = &mut self.batches[id];
+        batch.created = rest.at;
+        batch.first_record = rest.first_record;
+        batch.sequence = sequence_after(whole.sequence, records);
+        batch.records -= records;
+        batch.bytes -= bytes;
+
+        let mut expired = whole;
+        expired.records = records;
+        expired.bytes = self.header_bytes() + bytes;
+        let expired = self.batches.add(expired);
+        effects.created();
+        self.fail_expired(expired, effects);
+        self.batches.release(expired);
+        true
+    }
+
     /// Fails the batches in flight that expire by `until`. Returns when the next one expires.
     fn expire_in_flight(&mut self, until: SimTime, effects: &mut impl ProducerEffects) -> SimTime {
         let mut next_expiry = SimTime::MAX;
@@ -88,7 +154,8 @@ impl Producer {
         };
         let mut expired = Vec::new();
         for id in self.batches_in_flight().filter(can_expire) {
-            let expires_at = self.expires_at(id);
+            let first_scan = self.batches[id].sent + self.settings.rules.request_scan_interval();
+            let expires_at = self.expires_at(id).max(first_scan);
             if expires_at > until {
                 next_expiry = next_expiry.min(expires_at);
             } else {

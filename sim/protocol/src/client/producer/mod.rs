@@ -24,6 +24,8 @@ mod sticky;
 #[cfg(test)]
 mod tests;
 
+use std::collections::VecDeque;
+
 use self::blocked::BlockedQueue;
 pub use self::blocked::Shortage;
 use self::connections::{Connection, State};
@@ -175,6 +177,8 @@ pub struct Producer {
     queues: PartitionQueues,
     /// The connection to each broker, by the broker's index.
     connections: Vec<Connection>,
+    /// By the id of a batch of librdkafka: when its records arrived, apart from the first ones.
+    later_arrivals: Vec<VecDeque<expire::Arrival>>,
 }
 
 impl Producer {
@@ -218,6 +222,7 @@ impl Producer {
             refresh: MetadataRefresh::default(),
             queues: PartitionQueues::new(partitions),
             connections: vec![Connection::default(); brokers],
+            later_arrivals: Vec::new(),
         }
     }
 

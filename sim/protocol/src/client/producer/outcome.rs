@@ -135,8 +135,20 @@ impl Producer {
             return self.batches.release(id);
         }
 
-        let is_expired =
+        let mut is_expired =
             settings.rules.delivery_timeout && now >= batch.created + settings.delivery_timeout;
+        if is_expired && error.means_not_appended() && self.cut_expired_records(id, effects) {
+            is_expired = false;
+            self.set_timer(
+                ProducerTimer::Expiry,
+                ANY_BROKER,
+                self.expires_at(id),
+                effects,
+            );
+        }
+        let batch = self.batches[id];
+        let queue = &mut self.queues[batch.partition];
+
         let may_split =
             settings.rules.splits_batches && !settings.arrival_is_request && !is_expired;
         if error == ProduceError::MessageTooLarge && batch.records > 1 && may_split {

@@ -22,6 +22,8 @@ pub enum ShrinkRule {
     /// Whenever a shrink is requested, even if the ISR stays the same because its last member is
     /// kept (3.3 to 3.5).
     RaisesEpochIfWanted,
+    /// Whenever the ISR loses a member (a later release with a metadata version before 3.6).
+    RaisesEpoch,
     /// Never (metadata version 3.6 on).
     KeepsEpoch,
 }

@@ -80,6 +80,7 @@ impl Assignments {
 impl Broker {
     /// Gives the broker the directory of a freshly formatted disk, if its version has directory ids.
     pub(super) fn format_directory(&mut self, cx: &Context<'_>) {
+        self.knows_producers = false;
         if cx.config.profile.controller.assignment_rule().is_some() {
             self.directory.0 += 1;
         }

@@ -1,0 +1,67 @@
+//! Supervisors, recoveries, upgrades and librdkafka, through the commands. The inputs are in `inputs/production`.
+
+use serde_json::Value;
+
+use crate::common::{Lab, total};
+
+fn lab() -> Lab {
+    Lab::with_files_of("cli/tests/inputs/production")
+}
+
+#[track_caller]
+fn run(lab: &Lab, arguments: &str, code: i32) -> Value {
+    let line = format!("isrlab {arguments} --no-files --format json");
+    lab.run_line(&line).code(code).json()
+}
+
+fn highest(results: &Value, metric: &str) -> f64 {
+    let value = &results["cells"][0]["metrics"][metric]["max"];
+    value.as_f64().unwrap()
+}
+
+/// Each of the 60 logs has half a segment open, which takes 258 s at 125 MB/s. A small copy has fewer logs.
+#[test]
+fn a_recovery_reads_the_disk_also_in_a_small_copy() {
+    for option in ["", "--reduce"] {
+        let line = format!("replay recovery-takes-no-time.toml --duration 300s {option}");
+        let leaderless = highest(&run(&lab(), &line, 1), "unavailable_ms_max");
+        assert!(leaderless >= 120_000.0, "{option}: {leaderless}");
+    }
+}
+
+#[test]
+fn a_pass_that_depends_on_the_elr_says_so_and_fails_with_an_older_level() {
+    let replay = |options: &str, code| {
+        let line = format!("replay upgraded-without-elr.toml {options}");
+        run(&lab(), &line, code)
+    };
+    assert_eq!(replay("", 0)["assumes_elr"], true);
+    assert!(replay("--set metadata.version=4.1", 0)["assumes_elr"].is_null());
+
+    let old = replay("--set metadata.version=3.9", 1);
+    let without = replay("--set eligible.leader.replicas.version=0", 1);
+    assert!(highest(&old, "records_lost") > 0.0);
+    assert_eq!(old["cells"][0]["metrics"], without["cells"][0]["metrics"]);
+}
+
+#[test]
+fn librdkafka_fails_only_the_records_that_waited_for_its_timeout() {
+    let results = run(&lab(), "replay librdkafka-expiry.toml", 0);
+    let outage_s = highest(&results, "unavailable_ms_max") / 1_000.0;
+    let expired = (outage_s - 15.0) * 50.0;
+    let failed = highest(&results, "records_failed");
+    assert!((failed - expired).abs() <= 5.0, "{failed}, {expired}");
+}
+
+#[test]
+fn a_restart_loop_is_named_and_a_sweep_finds_the_probe_that_ends_it() {
+    let results = run(&lab(), "replay restart-loop", 0);
+    total(&results, "a broker was in a restart loop");
+
+    let lab = lab();
+    let find = "--find supervisor.liveness.timeout=40s..5m --seeds 1";
+    lab.run_line(&format!(
+        "isrlab sweep restart-loop {find} --where 'brokers_not_back == 0' --out o"
+    ));
+    panic!("{}", lab.read("o/thresholds.csv"));
+}
