@@ -614,7 +614,7 @@ mod tests {
 
     #[test]
     fn a_limit_with_of_is_judged_and_no_exit_excuses_a_loss() {
-        let table = "[[expect]]\nthat = 'it'\nof = 'topic orders'\nholds = 'records_lost == 0'";
+        let table = "[[expect]]\nthat = 'it'\nof = 'producer app'\nholds = 'records_lost == 0'";
         let code = |lost, exited: &[i32]| {
             exit_code(table, Strictness::Strict, |run, _| {
                 run.findings.producers[0].records.lost = lost;
@@ -626,7 +626,7 @@ mod tests {
 
     #[test]
     fn a_limit_on_a_consumers_gap_is_judged() {
-        let table = "[[consumer]]\nname = 'reader'\n\
+        let table = "[[consumer]]\nname = 'reader'\ntopic = 'orders'\n\
                      [[expect]]\nthat = 'it'\nholds = 'consumer_gap_ms_max <= 5s'";
         let code = |seconds| {
             exit_code(table, Strictness::Exploration, |run, _| {

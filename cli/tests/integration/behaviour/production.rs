@@ -54,14 +54,18 @@ fn librdkafka_fails_only_the_records_that_waited_for_its_timeout() {
 }
 
 #[test]
-fn a_restart_loop_is_named_and_a_sweep_finds_the_probe_that_ends_it() {
+fn a_restart_loop_is_named() {
     let results = run(&lab(), "replay restart-loop", 0);
-    total(&results, "a broker was in a restart loop");
+    let found = total(&results, "a broker was in a restart loop");
+    assert_eq!(found["runs"], 1);
+}
 
-    let lab = lab();
-    let find = "--find supervisor.liveness.timeout=40s..5m --seeds 1";
-    lab.run_line(&format!(
-        "isrlab sweep restart-loop {find} --where 'brokers_not_back == 0' --out o"
-    ));
-    panic!("{}", lab.read("o/thresholds.csv"));
+/// The broker reads 30 half segments at 125 MB/s, which takes 128.8 s, and its start takes a few more.
+#[test]
+#[ignore = "slow: .ci/full searches"]
+fn a_sweep_finds_the_shortest_probe_that_ends_a_restart_loop() {
+    let find = "--find supervisor.liveness.timeout=40s..5m --where 'brokers_not_back == 0'";
+    let results = run(&lab(), &format!("sweep restart-loop {find}"), 0);
+    let probe_ms = results["thresholds"][0]["value"].as_f64().unwrap();
+    assert!((129_000.0..135_000.0).contains(&probe_ms), "{probe_ms}");
 }

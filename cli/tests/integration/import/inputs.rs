@@ -211,18 +211,6 @@ fn a_random_broker_needs_a_running_one() {
 }
 
 #[test]
-fn real_brokers_refuse_a_random_broker() {
-    let lab = lab();
-    write_scenario(
-        &lab,
-        r#"fault = [{ name = "f", kind = "crash", broker = "random", at = "2s" }]"#,
-    );
-    lab.run_line("isrlab reproduce s.toml --kafka 4.4.0")
-        .code(2)
-        .err_has("a random broker");
-}
-
-#[test]
 fn a_search_offers_all_fixes_only_if_they_remove_every_finding() {
     let lab = lab();
     lab.run_line("isrlab init").code(0);

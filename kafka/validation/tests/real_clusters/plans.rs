@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_scenarios::Scenario;
+use isrlab_validation::compare::Prediction;
 use isrlab_validation::{Build, RealRunPlan, write};
 
 /// Each line has a scenario, a release and overrides, and after `=>` a part of the error.
@@ -125,4 +126,23 @@ fn a_patch_that_java_would_ignore_is_refused() {
     find("main").unwrap();
     assert_refused(find(""), "does not define");
     assert_refused(find("main/kafka"), "does not define");
+}
+
+/// The harness writes to every partition before its run. So KAFKA-14359, which needs a first record, cannot occur.
+#[test]
+#[ignore = "slow: .ci/run"]
+fn a_prediction_begins_with_warm_producers() {
+    let text = "title = 'T'\nduration = '140s'\nbrokers = 3\nsettings.min.insync.replicas = 2\n\
+                topic = [{ name = 't', partitions = 48, replication.factor = 3 }]\n\
+                producer = [{ name = 'p', rate = '5/s', partition = 'round-robin', metadata.max.age.ms = '20s' }]\n\
+                fault = [{ name = 'gc', kind = 'pause', broker = 1, at = '5s', for = '60s' }]";
+    let scenario = Scenario::parse(text, "s.toml").unwrap();
+    let profile = "kafka-4.4".parse().unwrap();
+    let prediction = Prediction::new(&scenario, &profile, &Default::default(), 2, &false.into());
+
+    // Kafka 4.4.0 needed 30.4 s.
+    for seed in prediction.unwrap().unwrap().seeds() {
+        let wait_ms = seed["produce_wait_ms_max"].as_f64().unwrap();
+        assert!((29_000.0..32_000.0).contains(&wait_ms), "{wait_ms}");
+    }
 }
