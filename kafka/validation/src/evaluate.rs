@@ -208,7 +208,8 @@ fn without_harm(real: &RunSummary) -> RunSummary {
     history.recovery_time = Some(SimDuration::ZERO);
     for real in &real.history.producers {
         history.producers.push(ProducerFindings {
-            partitions: real.partitions.clone(),
+            // The first partition identifies its topic. No partition has a time in which it could not commit.
+            partitions: real.partitions.start..real.partitions.start,
             acks: real.acks,
             records: history.records,
             acknowledged: many,

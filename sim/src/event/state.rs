@@ -1,7 +1,8 @@
 //! Abstract protocol states, which measure how much of the protocol a run has covered.
 //!
 //! An abstract state drops all offsets, epochs and times. It keeps only yes-or-no [`Condition`]s
-//! about each replica.
+//! about each replica. A *proposal* is a leader's request to change the ISR. A change or proposal is *earlier* if it is
+//! more than 200 ms old.
 
 use serde::Serialize;
 

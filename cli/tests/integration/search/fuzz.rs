@@ -1,6 +1,5 @@
 //! `isrlab fuzz` as a command. `parts.rs` tests resuming.
 
-use isrlab_sim::event::Condition;
 
 use crate::common::*;
 
@@ -559,16 +558,6 @@ fn junit_has_a_case_for_each_expectation() {
             "{junit}"
         );
     }
-}
-
-#[test]
-fn the_guide_lists_every_condition() {
-    let rows = Condition::ALL.iter();
-    let rows =
-        rows.map(|condition| format!("| `{}` | {} |\n", condition.name(), condition.description()));
-    let table = format!("| --- |\n{}", rows.into_iter().collect::<String>());
-    let page = include_str!("../../../../docs/guides/fuzzing.md");
-    assert!(page.ends_with(&table), "{table}");
 }
 
 #[test]

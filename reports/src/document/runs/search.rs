@@ -17,6 +17,7 @@ use isrlab_runner::{
 use isrlab_scenarios::{ALLOW_ALL, CheckNames};
 use isrlab_sim::event::Cause;
 use isrlab_sim::summary::MetricId;
+use isrlab_sim::event::Condition;
 use itertools::Itertools;
 use maud::html;
 
@@ -561,24 +562,25 @@ fn coverage_counts(results: &PlanResults, search: &FuzzFindings) -> Block {
         .of_kind(CheckKind::Probe)
         .filter(|total| runs_that_tested(total.check.id.clone()) == 0)
         .map(|total| total.check.name.as_str());
-    let or_none = |names: Vec<&str>| {
+    let or_none = |names: Vec<&str>, separator| {
         if names.is_empty() {
             "none".to_owned()
         } else {
-            names.join(", ")
+            names.join(separator)
         }
     };
+    let never_reached = Condition::ALL
+        .iter()
+        .filter(|condition| search.conditions_never_reached.contains(&condition.name()))
+        .map(|condition| condition.description());
 
     let mut pairs = vec![
         ("simulated events", count(search.events)),
         ("combinations of situations reached", count(search.states)),
-        (
-            "situations never reached",
-            or_none(search.conditions_never_reached.clone()),
-        ),
+        ("situations never reached", or_none(never_reached.collect(), "; ")),
         (
             "faults that never had an effect",
-            or_none(faults_without_effect.unique().collect()),
+            or_none(faults_without_effect.unique().collect(), ", "),
         ),
     ];
 

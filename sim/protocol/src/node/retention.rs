@@ -11,6 +11,11 @@
 //! - [`StintId`] defines a stint.
 //! - *Stored* records exist before the run starts. Their segments are computed on demand.
 //! - The *true time* (`now`) is what a correct clock reads. A broker's `clock` and timestamps can be wrong.
+//!
+//! # Simplifications
+//!
+//! - A retention check deletes only committed records, and dates a batch by its first record.
+//! - Followers have the same segments as their leader. Full indexes and `segment.jitter.ms` roll no segment.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

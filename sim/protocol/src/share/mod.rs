@@ -10,6 +10,11 @@
 //!
 //! A leader returns its changes as a [`StateWrite`]. The caller applies it to a [`ShareState`] and
 //! then calls [`SharePartition::complete_write`]. So a write can be late, lost or fenced.
+//!
+//! # Simplifications
+//!
+//! - With constant latencies, brokers always respond to a member in the same order. So if locks expire in its buffer,
+//!   the same partitions are affected each time.
 
 mod acknowledge;
 mod acquire;

@@ -9,6 +9,14 @@
 //! - [`hold`] delays single messages.
 //! - [`obstacle`] tells where the messages of a connection are.
 //! - [`controller`] has the links to the controller and to voters.
+//!
+//! # Simplifications
+//!
+//! - Socket buffers ignore `net.core.rmem_max` and `wmem_max`.
+//! - Closing a connection takes no time unless its broker was killed, and most connections of brokers need no
+//!   handshake. Connection setup timeouts have no jitter. Towards the controller, they apply only to dropped packets.
+//! - The requests of a replaced connection arrive no later than those of the next one. Real ones can arrive later, or
+//!   never.
 
 mod controller;
 mod direction;

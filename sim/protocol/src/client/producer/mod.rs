@@ -9,6 +9,14 @@
 //!
 //! A handler can defer work by setting a flag, such as `needs_rebuild` or `wants_metadata`.
 //! `run_deferred` then does that work once, however many batches have asked for it.
+//!
+//! # Simplifications
+//!
+//! - A producer with `acks=0` never waits for its socket.
+//! - The sticky partitioner has its default settings. Producers from 0.11 on split oversized batches even for older
+//!   brokers.
+//! - Sequence numbers do not restart in a new producer epoch, and producers before 2.5 also begin new epochs. The
+//!   brokers' version decides whether they have the bug `renumbered-duplicates`.
 
 mod accumulate;
 mod blocked;

@@ -6,6 +6,12 @@
 //! A broker is *active* if it is registered, unfenced and not in a controlled shutdown. The ELR is
 //! the set of eligible leader replicas (KIP-966). A *fault* is an exception that Kafka's controller does not
 //! catch. The event then changes nothing. Kafka's controller also resigns, which this one does not.
+//!
+//! # Simplifications
+//!
+//! - If one event shrinks partition 0 and changes another partition of its topic, Kafka caps `min.insync.replicas` by
+//!   the old number of replicas. isrlab uses the new number, so it can empty an ELR that Kafka keeps.
+//! - If brokers fail together, the one with the oldest heartbeat is fenced first. Kafka 4 uses no particular order.
 
 mod alter_partition;
 mod broker;
