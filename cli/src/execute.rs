@@ -50,7 +50,7 @@ pub(crate) struct RunArgs {
     pub output: OutputOptions,
     /// The folder whose command is repeated, if any.
     #[arg(skip)]
-    original: Option<Original>,
+    pub original: Option<Original>,
     /// The output folder of a repetition that keeps no files. It needs its tables for the comparison.
     #[arg(skip)]
     scratch: Option<TempDir>,
@@ -150,6 +150,17 @@ impl RunArgs {
         Ok(self)
     }
 
+    /// Returns the folder to which a repetition writes.
+    pub(crate) fn repetition_folder(&self) -> Option<PathBuf> {
+        let default = |original: &Original| folder::repeat_folder(&original.path).into();
+        self.out.clone().or(self.original.as_ref().map(default))
+    }
+
+    /// Whether the folder is deleted when the command ends.
+    pub(crate) fn has_scratch_folder(&self) -> bool {
+        self.scratch.is_some()
+    }
+
     /// Claims `--out`, or else the scenario's default folder; `None` with `--no-files`.
     fn claim_folder(
         &self,
@@ -166,9 +177,14 @@ impl RunArgs {
             let Ok(Some(earlier)) = Manifest::find(path) else {
                 return false;
             };
-            let finds_them_again =
-                earlier.plan_sha256 == manifest.plan_sha256 && rerun == Rerun::SameResults;
-            folder::has_examples(&earlier) && !finds_them_again && !self.output.overwrite.force
+            // An older format has another digest for the same plan.
+            let has_same_plan = || {
+                earlier.plan_sha256 == manifest.plan_sha256
+                    || Original::open(path).is_ok_and(|(_, old)| old.to_json() == plan.to_json())
+            };
+            folder::has_examples(&earlier)
+                && !self.output.overwrite.force
+                && !(rerun == Rerun::SameResults && has_same_plan())
         };
 
         let default = match &self.original {

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 
-use isrlab_runner::{ExitCode, RunError, quoted};
+use isrlab_runner::{ExitCode, RunError, quoted_path};
 use isrlab_scenarios::STARTER;
 
 use crate::output;
@@ -42,7 +42,7 @@ pub(crate) fn init(InitArgs { file: path }: &InitArgs) -> Result<ExitCode, RunEr
 
     let text = format!(
         "Wrote {name}. Run it with\n  isrlab replay {}\n",
-        quoted(&name)
+        quoted_path(&name)
     );
     Ok(output::result(&text, ExitCode::Held))
 }

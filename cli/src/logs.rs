@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use isrlab_logs::Logs;
 use isrlab_runner::folder::{CommandKind, Manifest};
-use isrlab_runner::{ExitCode, quoted};
+use isrlab_runner::{ExitCode, quoted_path};
 use itertools::Itertools;
 
 use crate::args::{Format, Overwrite};
@@ -45,7 +45,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         let mut names = args
             .files
             .iter()
-            .map(|file| quoted(&file.to_string_lossy()));
+            .map(|file| quoted_path(&file.to_string_lossy()));
         let command = format!("isrlab logs {}", names.join(" "));
         let mut folder = crate::folder::claim(
             folder,

@@ -6,14 +6,14 @@ use std::path::Path;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use isrlab_runner::folder::Original;
+use isrlab_runner::folder::{CommandKind, Manifest, Original};
 use isrlab_runner::fuzz::Fuzzer;
 use isrlab_runner::{ExitCode, Mode, RunError};
 
 use crate::execute::Remote;
 use crate::output::{self, Error};
 use crate::runs::{self, ReplayArgs};
-use crate::{fuzz, paths, worst};
+use crate::{check, fuzz, paths, worst};
 
 /// The ids of the arguments that change no result, and so apply to a folder too.
 const NEUTRAL: [&str; 11] = [
@@ -60,6 +60,11 @@ pub(crate) fn replay(command: ReplayCommand, matches: &ArgMatches) -> Result<Exi
     };
 
     refuse_changes(path, matches)?;
+    if Manifest::find(path)?.is_some_and(|manifest| manifest.kind == CommandKind::Check) {
+        refuse_remote()?;
+        return Ok(check::repeat(path, args.run)?);
+    }
+
     let (original, mut plan) = Original::open(path)?;
     for note in &original.notes {
         output::input_note(note);

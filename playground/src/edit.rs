@@ -37,9 +37,12 @@ pub(crate) enum Edit {
     },
     /// Moves the start of a fault by `by_ms`, unless it would leave the run.
     MoveFault { name: String, by_ms: i32 },
-    /// Changes every table with the header `table`, or adds one.
+    /// Changes one table with the header `table`, or adds it if there is none.
     SetSetting {
         table: String,
+        /// Its position among the tables with that header.
+        #[serde(default)]
+        index: usize,
         key: String,
         value: String,
     },
@@ -59,8 +62,8 @@ pub(crate) struct Edited {
 #[derive(Serialize)]
 pub(crate) struct Outline {
     faults: Vec<FaultTiming>,
-    /// Values by table header and key. If several tables have a key, the last one counts.
-    settings: BTreeMap<&'static str, BTreeMap<String, String>>,
+    /// For each header, the values of each of its tables, by key.
+    settings: BTreeMap<&'static str, Vec<BTreeMap<String, String>>>,
 }
 
 /// The start and the length of a fault, in milliseconds.
@@ -83,18 +86,10 @@ impl Outline {
             .map(|table| FaultTiming::of(table))
             .collect();
 
-        let mut settings = BTreeMap::new();
-        for header in SETTING_TABLES {
-            let mut merged = BTreeMap::new();
-            for table in tables(document, table_name(header)) {
-                merged.extend(values(table));
-            }
-            settings.insert(header, merged);
-        }
-
-        // A topic's value overrides the broker setting.
-        let overrides = settings["[[topic]]"].clone();
-        settings.entry("[settings]").or_default().extend(overrides);
+        let settings = BTreeMap::from(SETTING_TABLES.map(|header| {
+            let tables = tables(document, table_name(header)).into_iter();
+            (header, tables.map(|table| values(table)).collect())
+        }));
         Ok(Outline { faults, settings })
     }
 }
@@ -159,7 +154,12 @@ impl Edit {
                 set(fault_named(document, name)?, &key, &value);
             }
             Edit::MoveFault { name, by_ms } => move_fault(document, name, by_ms)?,
-            Edit::SetSetting { table, key, value } => set_setting(document, &table, &key, &value),
+            Edit::SetSetting {
+                table,
+                index,
+                key,
+                value,
+            } => set_setting(document, &table, index, &key, &value),
         }
         edited.text = document.to_string();
         Ok(edited)
@@ -274,22 +274,16 @@ fn remove_tables(
     }
 }
 
-/// Sets `key` in every table with this `header`. Adds a table if there is none.
-fn set_setting(document: &mut DocumentMut, header: &str, key: &str, value: &str) {
+/// Sets `key` in the table with this `header` and `index`. Adds a table if there is none.
+fn set_setting(document: &mut DocumentMut, header: &str, index: usize, key: &str, value: &str) {
     let name = table_name(header);
     if name == "settings" {
         document.entry(name).or_insert(Table::new().into());
-        // A topic's value would override the new one.
-        for topic in tables(document, "topic") {
-            if values(topic).contains_key(key) {
-                set(topic, key, value);
-            }
-        }
     } else if tables(document, name).is_empty() {
         push_table(document, name, Value::InlineTable(Default::default()));
     }
 
-    for table in tables(document, name) {
+    if let Some(table) = tables(document, name).into_iter().nth(index) {
         set(table, key, value);
     }
 }
@@ -424,7 +418,7 @@ restart.after = "1m"
         ]);
         assert_eq!(outline(TEXT)["faults"], faults);
         assert_eq!(
-            outline(TEXT)["settings"]["[settings]"]["min.insync.replicas"],
+            outline(TEXT)["settings"]["[[topic]]"][0]["min.insync.replicas"],
             "2"
         );
     }
@@ -507,12 +501,11 @@ restart.after = "1m"
     }
 
     #[test]
-    fn a_broker_setting_also_changes_the_topics_that_override_it() {
+    fn a_broker_setting_changes_no_topic() {
         let edit = json!({ "type": "set_setting", "table": "[settings]", "key": "min.insync.replicas", "value": "1" });
-        let topic_changed = TEXT.replace("= 2 #", "= 1 #");
         assert_eq!(
             edited(TEXT, edit),
-            format!("{topic_changed}\n[settings]\n\"min.insync.replicas\" = 1\n")
+            format!("{TEXT}\n[settings]\n\"min.insync.replicas\" = 1\n")
         );
     }
 }

@@ -782,6 +782,17 @@ mod tests {
     }
 
     #[test]
+    fn two_truncations_to_different_offsets_are_a_difference() {
+        let run = run("kafka-2143", &["kafka-0.8.2", "kafka-0.9.0"]);
+        let difference = run["differences"][0].as_str().unwrap();
+        let offsets = ["to offset 0;", "to offset 90."];
+        assert!(
+            offsets.iter().all(|part| difference.contains(part)),
+            "{difference}"
+        );
+    }
+
+    #[test]
     fn the_first_difference_has_the_times_of_both_runs() {
         let run = run("new-disk-clears-elr", &["kafka-4.1", "kafka-4.3"]);
         assert_eq!(

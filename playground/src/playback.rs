@@ -43,6 +43,8 @@ pub(crate) struct Playback {
     /// Length of each interval of `traffic`.
     interval: f64,
     traffic: Vec<Traffic>,
+    /// The start of each occurrence of a fault.
+    fault_starts: Vec<f64>,
     controller_outages: Vec<Extent>,
     link_states: Vec<LinkState>,
     losses: Vec<Loss>,
@@ -197,6 +199,12 @@ impl Playback {
             consumers: spec.reader_names().cloned().collect(),
             interval: ms(summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
+            fault_starts: run
+                .faults
+                .iter()
+                .flatten()
+                .map(|fault| ms(fault.period.0))
+                .collect(),
             link_states: link_states(run),
             controller_outages: controller_outages(run),
             losses: losses.collect(),

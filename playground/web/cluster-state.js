@@ -251,19 +251,20 @@ isrlab.ClusterState = (() => {
 
     /** Returns the clients' numbers in the current interval. Rates are per second. */
     get traffic() {
-      const { traffic, interval } = this.playback;
+      const { traffic, interval, fault_starts } = this.playback;
       const index = Math.min(traffic.length - 1, Math.floor(this.time / interval));
-      const { errors, wait_max } = traffic[index];
       const { acknowledged, consumed } = traffic[this.#intervalOfRates(index)];
       // An interval also covers the near future. Without this, a fault's effects would precede it.
-      const previous = traffic[index - 1];
+      const precedesFault = fault_starts.some((at) => at > this.time && at < (index + 1) * interval);
+      const { errors, wait_max } = precedesFault
+        ? (traffic[index - 1] ?? { errors: 0, wait_max: 0 })
+        : traffic[index];
       const rate = (number) => (number * 1000) / interval;
       return {
         acknowledged: rate(acknowledged),
-        errors: previous?.errors > 0 ? rate(errors) : 0,
+        errors: rate(errors),
         consumed: rate(consumed),
-        wait:
-          previous?.wait_max > WAIT_MAX ? wait_max : Math.min(wait_max, previous?.wait_max ?? 0),
+        wait: wait_max,
       };
     }
 

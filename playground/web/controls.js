@@ -35,6 +35,12 @@ isrlab.controls = (() => {
       option(`${table} ${key}`, key, { "data-about": about }),
     );
 
+  /** Lists the `tables` with one header, such as `[[topic]]`. Without any, it offers the one that an edit adds. */
+  const tables = (header, all, selected) =>
+    (all.length > 0 ? all : [{}]).map(({ name }, index) =>
+      option(index, `${header} ${name ?? ""}`.trim(), { selected: index === selected }),
+    );
+
   const brokers = (all, selectedId) =>
     all.map(({ id }) => option(id, id, { selected: id === selectedId }));
 
@@ -108,6 +114,7 @@ isrlab.controls = (() => {
     GIVEN_SCENARIO,
     scenarios,
     settings,
+    tables,
     brokers,
     profiles,
     menu,

@@ -360,8 +360,13 @@
 
   function showSetting() {
     if (!$("key").value) return;
-    const [table, key] = $("key").value.split(" ");
-    $("value").value = state.run?.outline.settings[table][key] ?? "";
+    const [header, key] = $("key").value.split(" ");
+    const tables = state.run?.outline.settings[header] ?? [];
+    const staysChosen = $("table").dataset.header === header && $("table").value < tables.length;
+    const index = staysChosen ? Number($("table").value) : 0;
+    $("table").dataset.header = header;
+    render("table", controls.tables(header, tables, index));
+    $("value").value = tables[index]?.[key] ?? "";
     $("meaning").textContent = $("key").selectedOptions[0].dataset.about.replaceAll("`", "");
   }
 
@@ -528,10 +533,12 @@
     showLargeFigures();
   }).observe($("figures"));
   on("key", "change", showSetting);
+  on("table", "change", showSetting);
   on("setting", "submit", (event) => {
     event.preventDefault();
     const [table, key] = $("key").value.split(" ");
-    simulation.edit({ type: "set_setting", table, key, value: $("value").value.trim() });
+    const index = Number($("table").value);
+    simulation.edit({ type: "set_setting", table, index, key, value: $("value").value.trim() });
   });
   on("fault", "submit", (event) => event.preventDefault());
   // An anchor such as "Skip to the result" must not replace the work in the address.

@@ -1,7 +1,7 @@
 // The editor in the tab "Scenario", and its buttons that save, share and open a text.
 "use strict";
 /* exported ScenarioTab */
-/* global element */
+/* global EarlierEdits, element */
 
 class ScenarioTab {
   #editor = /** @type {HTMLTextAreaElement} */ (element("text"));
@@ -23,8 +23,14 @@ class ScenarioTab {
       store.update({ text: this.#editor.value, isEdited: true }, { isUndoStep });
       this.render();
     });
+    // A reload keeps only the draft, so the text that ran becomes an earlier edit.
+    addEventListener("pagehide", () => {
+      const { submitted } = simulation;
+      if (submitted.isEdited && submitted.text !== store.work.text) EarlierEdits.add(submitted);
+    });
     element("discard").addEventListener("click", () => {
       store.update({ text: simulation.submittedText }, { isUndoStep: true });
+      messages.clear();
       this.render();
     });
     element("apply").addEventListener("click", () => simulation.submit());

@@ -52,6 +52,11 @@ class Simulation {
     return this.#isEditing || this.#isRunning;
   }
 
+  /** @returns {Readonly<Work>} */
+  get submitted() {
+    return this.#submitted;
+  }
+
   get submittedText() {
     return this.#submitted.text;
   }

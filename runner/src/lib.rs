@@ -24,6 +24,7 @@ pub use execution::evaluate::of_expectation;
 pub use execution::parts::{Finished, PartSizes, Parts};
 pub use execution::plan::{
     Baseline, Cell, FaultDimension, Find, Mode, Plan, RestoredPlan, Seeds, options, quoted,
+    quoted_path,
 };
 pub use execution::ranking::{
     Column, Failure, FaultComparison, MainViolation, RankedRun, Ranking, Reading, Reason,

@@ -365,7 +365,16 @@ def _as_list(value: Any) -> list[Any]:
     return value if isinstance(value, list) else [value]
 
 
+def _inline_toml(value: Any) -> str:
+    if not isinstance(value, Mapping):
+        return json.dumps(value, ensure_ascii=False)
+    pairs = (f"{_inline_toml(key)} = {_inline_toml(item)}" for key, item in value.items())
+    return "{ " + ", ".join(pairs) + " }"
+
+
 def _format_value(value: Any) -> str:
+    if isinstance(value, Mapping):
+        return _inline_toml(value)
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 

@@ -64,6 +64,12 @@ class Package(unittest.TestCase):
         with self.assertRaisesRegex(KeyError, "there are .*summary"):
             result.table("none")
 
+    def test_a_dictionary_is_the_value_of_a_setting(self):
+        latency = {"kind": "exponential", "mean": "2ms"}
+        as_option = isrlab.replay(CLUSTER, set={"link.follower.latency": latency})
+        in_file = isrlab.replay({**CLUSTER, "link": {"follower": {"latency": latency}}})
+        self.assertTrue(as_option.table("summary").equals(in_file.table("summary")))
+
     def test_a_recorded_workload_is_in_the_working_folder(self):
         arrivals = {"kind": "recorded", "file": "trace.csv"}
         scenario = {**CLUSTER, "producer": [{"name": "app", "arrivals": arrivals}]}

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
-use isrlab::model_args::ModelArgs;
+use isrlab::model_args::{InputFiles, ModelArgs};
 use isrlab_checker::Limits;
 use isrlab_models::ModelRequest;
 use isrlab_runner::RunError;
@@ -17,6 +17,8 @@ use itertools::Itertools;
 use super::given::GivenOptions;
 use crate::args::{GateArgs, OutputOptions};
 use crate::scenario::print_selected;
+
+pub(super) const THREADS_MAX: u16 = 256;
 
 /// The text below the help of each check.
 const EXIT_CODES: &str = "\
@@ -76,7 +78,7 @@ pub(crate) struct SearchOptions {
 #[command(next_help_heading = "Search")]
 pub(crate) struct Common {
     /// Number of threads, which the searches share; a search that ends has the same results on any number [default: all cores]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(THREADS_MAX)))]
     pub threads: Option<u16>,
     #[command(flatten)]
     pub search: SearchOptions,
@@ -88,7 +90,7 @@ pub(crate) struct Common {
     /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr and cluster
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
-    /// Write results.csv, report.html and the counterexamples (as text, JSON and, where possible, a scenario) to this folder. A probe gets such files only with --property, or with a --show that prints all counterexamples
+    /// Write results.csv, report.html, a plan for `isrlab replay DIR`, and the counterexamples (as text, JSON and, where possible, a scenario) to this folder. A probe gets such files only with --property, or with a --show that prints all counterexamples
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub out: Option<PathBuf>,
 }
@@ -120,10 +122,14 @@ pub(crate) struct ModelCommand<T> {
 
 impl<T> ModelCommand<T> {
     /// Builds the request for the searches. Fails if an argument cannot be resolved, such as an invalid rule file.
-    pub(crate) fn request(&self, options: &SearchOptions) -> Result<ModelRequest, RunError> {
+    pub(crate) fn request(
+        &self,
+        options: &SearchOptions,
+        files: &mut InputFiles,
+    ) -> Result<ModelRequest, RunError> {
         let mut request = self
             .model
-            .request(print_selected)
+            .request(print_selected, files)
             .map_err(RunError::refused)?;
 
         let check = &mut request.check;

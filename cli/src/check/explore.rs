@@ -46,7 +46,7 @@ function getPropertyForState([expectation, name, counterexample, isViolated], pa
 
 /// Searches until it has a counterexample. Then serves that model, until the process ends.
 pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
-    let mut request = args.request(&args.options.search)?;
+    let mut request = args.request(&args.options.search, &mut Default::default())?;
     request.check.stops_at_counterexample = true;
     let limits = &mut request.check.limits;
     if limits.timeout.is_none() {
@@ -125,6 +125,9 @@ fn describe_opening(page: &Page, results: &ModelCheckResults, cell: &ModelCell) 
             "The page opens at the start. `isrlab check` prints the counterexample to {}.",
             cell.property
         ),
+        None if cell.verdict == Verdict::Holds => {
+            format!("{} holds, so the page opens at the start.", cell.property)
+        }
         None if !results.reports.iter().all(Report::is_complete) => {
             "The search stopped early without a counterexample, so the page opens at the start."
                 .to_owned()

@@ -8,6 +8,7 @@ mod args;
 mod explore;
 mod given;
 mod next_commands;
+mod stored;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -21,14 +22,17 @@ use isrlab_models::check::{ModelCell, ModelCheckResults, SearchProgress};
 use isrlab_models::{CheckError, ModelRequest};
 use isrlab_reports::document::play_command;
 use isrlab_runner::folder::{
-    AtomicFile, CommandKind, Comment, Folder, Manifest, REPORT_FILE, stamped,
+    AtomicFile, CommandKind, Comment, Folder, Manifest, PLAN_FILE, REPORT_FILE, stamped,
 };
-use isrlab_runner::{CheckTotal, ExitCode, Fact, Observation, Outcome, RunError, quoted};
+use isrlab_runner::{CheckTotal, ExitCode, Fact, Observation, Outcome, RunError};
 use itertools::Itertools;
 use next_commands::{counterexample_command, fuzz_command, trial_command};
 use serde_json::json;
+use stored::StoredCheck;
+pub(crate) use stored::repeat;
 
 use crate::args::Format;
+use crate::execute::RunArgs;
 use crate::progress::Display;
 use crate::report::{correct_page, unwritten, write_page};
 use crate::{interrupt, output};
@@ -71,9 +75,43 @@ fn search(args: &CheckArgs, request: &ModelRequest) -> Result<ModelCheckResults,
     results
 }
 
+/// Calls [`search`], and returns its results with their checks.
+fn judged_search(
+    args: &CheckArgs,
+    request: &ModelRequest,
+) -> Result<(ModelCheckResults, Vec<CheckTotal>), RunError> {
+    let mut checks = Vec::new();
+    let results = match search(args, request) {
+        // A contradiction is a bug in isrlab. As a failed check, it also reaches JUnit and the output folder.
+        Err(error @ CheckError::Contradiction(_)) => {
+            let disagreement = Observation::violated(Fact::SearchesAgree, error.to_string());
+            checks.push(CheckTotal::new(disagreement, &request.check.policy()));
+            ModelCheckResults {
+                check: request.options().family().name,
+                summary: vec![error.to_string()],
+                ..ModelCheckResults::default()
+            }
+        }
+        results => results.map_err(RunError::refused)?,
+    };
+    checks.extend(results.checks(|trace| counterexample_text(trace, Detail::Story)));
+    Ok((results, checks))
+}
+
 /// Runs a check, prints its results and writes its files.
 pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
-    let mut request = args.request(&args.options.search)?;
+    let words = std::env::args_os().skip(2);
+    let words = words.map(|word| word.to_string_lossy().into_owned());
+    run(args, StoredCheck::new(words), None)
+}
+
+/// Does the work of [`check`]. `repetition` has the options of `isrlab replay FOLDER`.
+fn run(
+    args: &CheckArgs,
+    mut stored: StoredCheck,
+    repetition: Option<&RunArgs>,
+) -> Result<ExitCode, RunError> {
+    let mut request = args.request(&args.options.search, &mut stored.files)?;
     request.check.threads = args.options.threads.map(usize::from);
     request.check.limits.interrupt = Some(interrupt::catch());
     let family = request.options().family();
@@ -90,30 +128,15 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
 
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| {
-        let manifest = Manifest::new(CommandKind::Check, name, command_line());
-        crate::folder::claim(
-            folder,
-            manifest,
-            common.output.overwrite.in_folder(Some(folder)),
-        )
+        let manifest = Manifest::new(CommandKind::Check, name, stored.command());
+        let replace = common.output.overwrite.in_folder(Some(folder));
+        let mut folder = crate::folder::claim(folder, manifest, replace)?;
+        folder.write(PLAN_FILE, stored.to_json().as_bytes())?;
+        Ok::<_, RunError>(folder)
     };
     let mut folder = common.out.as_deref().map(claim).transpose()?;
 
-    let mut checks = Vec::new();
-    let results = match search(args, &request) {
-        // A contradiction is a bug in isrlab. As a failed check, it also reaches JUnit and the output folder.
-        Err(error @ CheckError::Contradiction(_)) => {
-            let disagreement = Observation::violated(Fact::SearchesAgree, error.to_string());
-            checks.push(CheckTotal::new(disagreement, &request.check.policy()));
-            ModelCheckResults {
-                check: name,
-                summary: vec![error.to_string()],
-                ..ModelCheckResults::default()
-            }
-        }
-        results => results.map_err(RunError::refused)?,
-    };
-    checks.extend(results.checks(|trace| counterexample_text(trace, Detail::Story)));
+    let (results, mut checks) = judged_search(args, &request)?;
     let mut view = CheckView {
         counterexample_command: counterexample_command(args, request.options(), &results),
         trial_command: trial_command(&args.given, request.options()),
@@ -142,17 +165,26 @@ pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     if let Err(error) = &folder_result {
         crate::folder::show_error(&error.to_string(), Outcome::of(&checks).exit_code());
     }
-    let scenario = saved.ok().flatten().or(folder_result.ok().flatten());
+    let keeps_files = !repetition.is_some_and(RunArgs::has_scratch_folder);
+    let in_folder = folder_result.ok().flatten().filter(|_| keeps_files);
+    let scenario = saved.ok().flatten().or(in_folder);
     view.play_command = scenario.as_deref().map(play_command);
     view.offers_save = common.save.is_none() && shows_savable_counterexample(common, &results);
 
     let mut document = document(&results, &checks, &view);
     document.notes = output::input_notes();
-    document.report = written_folder
+    let report = written_folder
         .as_ref()
         .map(|folder| folder.file(REPORT_FILE));
+    document.report = report.filter(|_| keeps_files);
     document.data["strict"] = json!(request.check.strict);
     document.data["unjudged"] = json!(results.unjudged());
+
+    // No file mentions the comparison, so that a repetition has the same bytes.
+    let original = repetition.and_then(|options| options.original.as_ref());
+    if let Some((original, folder)) = original.zip(written_folder.as_ref()) {
+        document.add_repetition(original, folder, &mut checks);
+    }
 
     let code_on_page = Outcome::of(&checks).exit_code();
     let code = common.output.report(document, &mut checks);
@@ -302,45 +334,4 @@ fn counterexample_files(
         }
     }
     files
-}
-
-/// Returns the command line without the options that do not affect results.
-fn command_line() -> String {
-    let args = std::env::args_os()
-        .skip(1)
-        .map(|arg| arg.to_string_lossy().into_owned());
-    command_without_neutral_options(args)
-}
-
-/// Joins `args` into a command. A *neutral* option does not affect results, and is left out.
-fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> String {
-    const WITH_VALUE: [&str; 5] = ["--out", "--threads", "--junit", "--save", "--format"];
-    const FLAGS: [&str; 3] = ["--quiet", "-q", "--force"];
-
-    let mut words = vec!["isrlab".to_owned()];
-    let mut args = args.into_iter();
-    while let Some(arg) = args.next() {
-        let has_joined_value = arg
-            .split_once('=')
-            .is_some_and(|(option, _)| WITH_VALUE.contains(&option));
-        if WITH_VALUE.contains(&arg.as_str()) {
-            // The next argument is the option's value.
-            args.next();
-        } else if !FLAGS.contains(&arg.as_str()) && !has_joined_value {
-            words.push(quoted(&arg));
-        }
-    }
-    words.join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_stored_command_omits_options_that_do_not_affect_results() {
-        let words = "check isr --profile pre-4485 --out a --threads=2 -q --strict --format json";
-        let command = command_without_neutral_options(words.split(' ').map(str::to_owned));
-        assert_eq!(command, "isrlab check isr --profile pre-4485 --strict");
-    }
 }

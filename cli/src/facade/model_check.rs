@@ -91,7 +91,7 @@ impl ModelCheck {
         let parameters = self.parameters.iter();
         let parameters = Vec::from_iter(parameters.map(|(name, value)| (&**name, &**value)));
         let args = ModelArgs::from_parameters(&self.name, &parameters)?;
-        let mut request = args.request(|_, _| ())?;
+        let mut request = args.request(|_, _| (), &mut Default::default())?;
         request.check.gate = self.gate.clone();
         request.check.strict = self.strict;
         request.check.limits = self.limits.clone();

@@ -6,7 +6,7 @@ use isrlab_models::isr::{Behaviour, InitialStates, IsrOptions, ModelTime};
 use isrlab_protocol::IsrProfile;
 use isrlab_sim::engine::SimDuration;
 
-use super::resolve::{self, ProfileNames, Report};
+use super::resolve::{InputFiles, ProfileNames, Report};
 use super::value::{Checked, one_of, with_default, with_names};
 
 const PROFILE: &str = "\
@@ -70,8 +70,12 @@ pub struct IsrArgs {
 }
 
 impl IsrArgs {
-    pub(super) fn into_options(self, report: Report) -> Result<IsrOptions, CheckError> {
-        let definitions = resolve::definitions(&self.rule, &self.invariants, &self.set)?;
+    pub(super) fn into_options(
+        self,
+        report: Report,
+        files: &mut InputFiles,
+    ) -> Result<IsrOptions, CheckError> {
+        let definitions = files.definitions(&self.rule, &self.invariants, &self.set)?;
         let names = ProfileNames {
             built_in: &IsrProfile::NAMES,
             covering: |profile| Some(profile.base_name()),

@@ -5,7 +5,7 @@ use isrlab_models::mirror_lag::{self, MirrorProfile};
 use isrlab_models::share_lag::{self, ShareConstants, ShareLagOptions, ShareProfile};
 use isrlab_models::{CheckError, LagOptions};
 
-use super::resolve::{self, ProfileNames, Report};
+use super::resolve::{InputFiles, ProfileNames, Report};
 use super::value::{with_default, with_names};
 
 const SET: &str = "Change a parameter of your formula, as in rule.NAME=VALUE; repeatable";
@@ -46,8 +46,12 @@ pub struct MirrorLagArgs {
 }
 
 impl MirrorLagArgs {
-    pub(super) fn into_options(self, report: Report) -> Result<LagOptions, CheckError> {
-        let definitions = resolve::definitions(&self.rule, &[], &self.set)?;
+    pub(super) fn into_options(
+        self,
+        report: Report,
+        files: &mut InputFiles,
+    ) -> Result<LagOptions, CheckError> {
+        let definitions = files.definitions(&self.rule, &[], &self.set)?;
         let names = ProfileNames {
             built_in: &mirror_profiles(),
             covering: |_| None,
@@ -87,8 +91,12 @@ pub struct ShareLagArgs {
 }
 
 impl ShareLagArgs {
-    pub(super) fn into_options(self, report: Report) -> Result<ShareLagOptions, CheckError> {
-        let definitions = resolve::definitions(&self.rule, &[], &self.set)?;
+    pub(super) fn into_options(
+        self,
+        report: Report,
+        files: &mut InputFiles,
+    ) -> Result<ShareLagOptions, CheckError> {
+        let definitions = files.definitions(&self.rule, &[], &self.set)?;
         let names = ProfileNames {
             built_in: &share_profiles(),
             covering: ShareProfile::covering,

@@ -19,6 +19,7 @@ use isrlab_models::replication::ReplicationProfile;
 use isrlab_models::{self as models, CheckError, ModelOptions, ModelRequest};
 use isrlab_protocol::IsrProfile;
 use isrlab_protocol::timestamp::TimestampRules;
+pub use resolve::InputFiles;
 
 /// A model, with the arguments for its options. An alias is the name of the scenario that replays the same ticket.
 #[derive(Clone, Debug, Subcommand)]
@@ -43,21 +44,25 @@ impl ModelArgs {
         Self::augment_subcommands(Command::new("check"))
     }
 
-    /// Reads the files that the arguments name, and returns the request for the selected models.
+    /// Reads the files that the arguments name into `files`, unless that has them, and returns the request for the selected models.
     ///
     /// A release in `--profile`, such as `kafka-3.9.1`, becomes the model's profile that covers it. `report` gets each
     /// name before and after.
     ///
     /// # Errors
     /// If a file or an override has a mistake, or the model has no such profile or rule.
-    pub fn request(&self, report: resolve::Report) -> Result<ModelRequest, CheckError> {
+    pub fn request(
+        &self,
+        report: resolve::Report,
+        files: &mut InputFiles,
+    ) -> Result<ModelRequest, CheckError> {
         let options = match self.clone() {
-            Self::Isr(args) => ModelOptions::Isr(args.into_options(report)?),
+            Self::Isr(args) => ModelOptions::Isr(args.into_options(report, files)?),
             Self::Cluster(args) => ModelOptions::Cluster(args.into_options(report)?),
             Self::Replication(args) => ModelOptions::Replication(args.into_options(report)?),
             Self::Timestamps(args) => ModelOptions::Timestamps(args.into_options(report)?),
-            Self::MirrorLag(args) => ModelOptions::MirrorLag(args.into_options(report)?),
-            Self::ShareLag(args) => ModelOptions::ShareLag(args.into_options(report)?),
+            Self::MirrorLag(args) => ModelOptions::MirrorLag(args.into_options(report, files)?),
+            Self::ShareLag(args) => ModelOptions::ShareLag(args.into_options(report, files)?),
         };
         let mut request = ModelRequest::new(options);
         request.repeat_command = Some(cluster::repeat_command);

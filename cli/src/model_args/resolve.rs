@@ -1,39 +1,62 @@
 //! Resolves the arguments that refer to something else: files of rules, and releases of Kafka.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::str::FromStr;
 
 use isrlab_models::{CheckError, Definitions};
 use isrlab_protocol::Profile;
-use isrlab_scenarios::key_value;
+use isrlab_scenarios::{InvariantFile, LoadError, RuleFile, key_value};
 use isrlab_settings::LOADERS;
 use itertools::Itertools;
+use serde::{Deserialize, Serialize};
 
 /// Gets a name of `--profile`, and the name of the profile that it selects.
 pub(super) type Report = fn(&str, &str);
 
-/// Reads the files of `--rule` and `--invariants`, and applies `--set`.
-pub(super) fn definitions(
-    rules: &[String],
-    invariants: &[String],
-    set: &[String],
-) -> Result<Definitions, CheckError> {
-    let rules: Vec<_> = rules
-        .iter()
-        .map(|rule| (LOADERS.rule)(rule))
-        .try_collect()?;
-    let load = |path| (LOADERS.invariants)(path, &[]);
-    let invariants = invariants
-        .iter()
-        .map(String::as_str)
-        .map(load)
-        .try_collect()?;
-    let split = |text| {
-        key_value(text).map_err(|error| CheckError::Invalid(format!("--set {text}: {error}")))
-    };
-    let overrides: Vec<_> = set.iter().map(String::as_str).map(split).try_collect()?;
+/// The text of each file that a check reads, by its name on the command line.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub struct InputFiles(BTreeMap<String, String>);
 
-    Definitions::new(&rules, invariants, &overrides)
+impl InputFiles {
+    /// Reads the files of `--rule` and `--invariants`, and applies `--set`.
+    pub(super) fn definitions(
+        &mut self,
+        rules: &[String],
+        invariants: &[String],
+        set: &[String],
+    ) -> Result<Definitions, CheckError> {
+        let rules: Vec<_> = rules.iter().map(|name| self.rule(name)).try_collect()?;
+        let invariants = invariants
+            .iter()
+            .map(|name| self.invariants(name))
+            .try_collect()?;
+        let split = |text| {
+            key_value(text).map_err(|error| CheckError::Invalid(format!("--set {text}: {error}")))
+        };
+        let overrides: Vec<_> = set.iter().map(String::as_str).map(split).try_collect()?;
+
+        Definitions::new(&rules, invariants, &overrides)
+    }
+
+    fn rule(&mut self, name: &str) -> Result<RuleFile, LoadError> {
+        if let Some(text) = self.0.get(name) {
+            return RuleFile::parse(text, name);
+        }
+        let rule = (LOADERS.rule)(name)?;
+        self.0
+            .extend(rule.text().map(|text| (name.to_owned(), text.to_owned())));
+        Ok(rule)
+    }
+
+    fn invariants(&mut self, name: &str) -> Result<InvariantFile, LoadError> {
+        if let Some(text) = self.0.get(name) {
+            return InvariantFile::parse(text, name, &[]);
+        }
+        let file = (LOADERS.invariants)(name, &[])?;
+        self.0.insert(name.to_owned(), file.text().to_owned());
+        Ok(file)
+    }
 }
 
 /// The names that a model takes in `--profile`.

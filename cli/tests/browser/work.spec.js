@@ -551,3 +551,69 @@ test("the whole legend is visible", async ({ serverUrl, open }) => {
     expect(await legend.evaluate((it) => it.scrollWidth - it.clientWidth)).toBe(0);
   }
 });
+
+const TWO_TOPICS = `title = "Two topics"
+duration = "60s"
+brokers = 3
+settings = { min.insync.replicas = 3 }
+topic = [
+  { name = "orders", partitions = 2, replication.factor = 3 },
+  { name = "clicks", partitions = 4, replication.factor = 3, min.insync.replicas = 1 },
+]
+producer = [{ name = "app", topic = "orders", rate = "20/s", partition = "round-robin" }]
+`;
+
+test("the form shows and changes only one table", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  await openFile(page, "two.toml", TWO_TOPICS);
+  await expect(page.locator("#title")).toHaveText("Two topics");
+  await showTab(page, "Scenario");
+  const value = page.getByLabel("Value of the setting");
+  const set = async (old, text) => {
+    await idle(page);
+    await expect(value).toHaveValue(old);
+    await value.fill(text);
+    await button(page, "Set").click();
+  };
+
+  await page.locator("#key").selectOption("[settings] min.insync.replicas");
+  await set("3", "2");
+  const changed = TWO_TOPICS.replace("replicas = 3", "replicas = 2");
+  await expect(editor(page)).toHaveValue(changed);
+
+  await page.locator("#key").selectOption("[[topic]] partitions");
+  await page.getByLabel("Table of the setting").selectOption("[[topic]] clicks");
+  await set("4", "5");
+  await expect(editor(page)).toHaveValue(changed.replace("partitions = 4", "partitions = 5"));
+});
+
+test("the wait of a new record rises with its fault", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl);
+  await addFault(page, 30, 1);
+  await showTab(page, "Tables");
+  const wait = page.getByText("longest wait of a record sent now").locator("+ *");
+  await seek(page, 30);
+  await expect(wait).toHaveText(/^\d+\.\d+ s$/);
+  await seek(page, 28);
+  await expect(wait).toHaveText(/ ms$/);
+});
+
+test("a broken draft loses neither the text that ran, nor keeps its error", async ({
+  serverUrl,
+  open,
+}) => {
+  const page = await open(serverUrl);
+  await addFault(page, 30, 1);
+  await showTab(page, "Scenario");
+  await editor(page).fill("x");
+  await breakBroker(page, 2, "Kill");
+  await expect(page.getByRole("alert")).toBeVisible();
+  await button(page, "Discard it").click();
+  await expect(page.getByRole("alert")).toBeHidden();
+
+  await editor(page).fill("x");
+  await page.reload();
+  const earlier = page.locator('#scenario [label="Your earlier edits"] option');
+  await page.locator("#scenario").selectOption(await earlier.first().getAttribute("value"));
+  await expect(bars(page)).toHaveText(["kill-broker-1"]);
+});

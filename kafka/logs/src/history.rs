@@ -267,6 +267,8 @@ pub struct LoggedHistory {
     pub controller_gaps: Vec<ControllerGap>,
     /// The periods from the resignation of the quorum's leader until that node knew the next leader.
     pub resignations: Vec<ControllerGap>,
+    /// For each voter, the number of its elections that ended without a majority.
+    pub failed_elections: BTreeMap<i32, u64>,
     /// The controller's lines that give only the number of partitions that an operation changed. The same changes may
     /// also be listed in `changes` and `elections`.
     pub bulk_changes: Vec<BulkChange>,
@@ -531,8 +533,12 @@ fn outcomes(entries: &[Entry]) -> HashMap<usize, IsrChangeStatus> {
                 // it. `LoggedHistory::apply_isr` records that outcome.
                 let key = (name, *leader);
                 let is_result = open.get(&key).is_some_and(|(_, proposed)| *proposed == isr);
-                if *author == Author::Leader || (*author == Author::Unknown && is_result) {
-                    open.remove(&key);
+                let shows_outcome =
+                    *author == Author::Leader || (*author == Author::Unknown && is_result);
+                if shows_outcome && let Some((proposal, _)) = open.remove(&key) {
+                    // A write that was only assumed keeps its time, which is more exact than that of this line.
+                    let written = outcomes.entry(proposal);
+                    written.and_modify(|status| *status = IsrChangeStatus::Confirmed);
                 }
             }
             _ => {}
@@ -658,6 +664,9 @@ impl LoggedHistory {
                         }),
                     };
                     history.brokers.extend(change);
+                }
+                &LogEvent::NoMajority(voter) => {
+                    *history.failed_elections.entry(voter).or_default() += 1
                 }
                 LogEvent::Version(version) => {
                     history.versions.insert(version.clone());

@@ -90,6 +90,8 @@ pub struct LogInput {
     pub lines_not_understood: u64,
     /// The file and the number of the first such line.
     pub first_not_understood: Option<String>,
+    /// The file and the number of the first line that was cut or wrapped at the width of a window.
+    pub first_cut: Option<String>,
     /// The number of lines that are not text, are cut, or are JSON without a whole log record.
     pub lines_unreadable: u64,
     /// The file and the number of the first unreadable line, such as `server.log:12`.
@@ -388,7 +390,7 @@ impl Reader {
         self.named_processes.clear();
         self.last_shifted_occurrence = HashMap::new();
 
-        unwrap_lines(file, &mut |line| {
+        let first_cut = unwrap_lines(file, &mut |line| {
             // One long line is cut and counted, but cutting a paste of several lines would lose events.
             let garbled = line.garbled_lines();
             if line.is_cut && garbled.max(split_joined(line.text).count()) > 2 {
@@ -406,6 +408,11 @@ impl Reader {
             split_joined(line.text.trim_start_matches('\0'))
                 .try_for_each(|text| self.repair_line(Line { text, ..line }))
         })?;
+
+        if let Some(line) = first_cut {
+            let location = self.input.location(self.input.files.len() - 1, line);
+            self.input.first_cut.get_or_insert(location);
+        }
 
         for process in self.unnamed_process..self.input.processes.len() {
             self.close_record(process)?;

@@ -26,6 +26,7 @@ mod summary;
 mod time;
 mod truncation;
 mod unwrap;
+mod width;
 
 use std::path::PathBuf;
 

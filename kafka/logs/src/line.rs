@@ -42,6 +42,8 @@ pub(crate) enum LogEvent {
     QuorumLeader(i32, i32),
     /// A node of the quorum, and the leader that it follows or becomes; [`NO_LEADER`] if it resigns as the leader.
     RaftLeader(i32, i32),
+    /// An election of this voter has ended without a majority.
+    NoMajority(i32),
     /// An operation of the controller, and the number of partitions that it changes.
     BulkChange(String, u32),
     /// The controller begins or completes the deletion of a topic.
@@ -402,7 +404,7 @@ pub(crate) fn same_role(line: &str) -> Option<Vec<LogEvent>> {
     state_in(line, printed_state(line)?)
 }
 
-/// A request of a ZooKeeper controller has the state of a partition, in the form of Kafka 2.4 and later:
+/// A request of a ZooKeeper controller has the state of a partition. From Kafka 2.4 on, that state names the partition:
 /// `LeaderAndIsrPartitionState(topicName='t', partitionIndex=0, …)`, or the same for `UpdateMetadata`.
 pub(crate) fn sent_state(line: &str) -> Option<Vec<LogEvent>> {
     let state = printed_state(line)?;
@@ -411,9 +413,10 @@ pub(crate) fn sent_state(line: &str) -> Option<Vec<LogEvent>> {
         return Some(Vec::new());
     }
 
-    let topic = between(line, "topicName='", "'")?;
-    let number = id_after(line, "partitionIndex=")?;
-    let name = partition(&format!("{topic}-{number}")).or_else(|| named_partition(line))?;
+    let own_name = between(line, "topicName='", "'")
+        .zip(id_after(line, "partitionIndex="))
+        .and_then(|(topic, number)| partition(&format!("{topic}-{number}")));
+    let name = own_name.or_else(|| named_partition(line))?;
     Some(vec![LogEvent::State(name, state)])
 }
 
@@ -642,6 +645,23 @@ pub(crate) fn server_started(line: &str) -> Option<Vec<LogEvent>> {
     }
 }
 
+/// A broker is told to stop, even if it has not finished starting. Other components log the same words.
+pub(crate) fn server_stops(line: &str) -> Option<Vec<LogEvent>> {
+    let marks = ["[KafkaServer id=", "[Kafka Server ", "[BrokerServer id="];
+    let server = field(line, &marks, id);
+    let event = server.map(|id| LogEvent::Broker(id, BrokerChangeKind::ShuttingDown));
+    Some(Vec::from_iter(event))
+}
+
+fn raft_node(line: &str) -> Option<i32> {
+    field(line, &["[RaftManager id=", "[RaftManager nodeId="], id)
+}
+
+/// A voter's election or pre-vote has timed out (`KafkaRaftClient`).
+pub(crate) fn no_majority(line: &str) -> Option<Vec<LogEvent>> {
+    Some(Vec::from_iter(raft_node(line).map(LogEvent::NoMajority)))
+}
+
 /// Each voter logs the leader of each epoch (`QuorumController.handleLeaderChange`).
 pub(crate) fn quorum_leader(line: &str) -> Option<Vec<LogEvent>> {
     let Some(voter) = field(line, &["Controller id=", "[Controller "], id) else {
@@ -659,7 +679,7 @@ pub(crate) fn quorum_leader(line: &str) -> Option<Vec<LogEvent>> {
 
 /// A node of the quorum enters a state (`QuorumState`). The states of an election have no event.
 pub(crate) fn raft_role(line: &str) -> Option<Vec<LogEvent>> {
-    let node = field(line, &["[RaftManager id=", "[RaftManager nodeId="], id);
+    let node = raft_node(line);
     let state = between(line, "Completed transition to ", " from ")?;
     let leader = match state.split('(').next()? {
         "ResignedState" => Some(NO_LEADER),

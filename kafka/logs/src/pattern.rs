@@ -48,6 +48,9 @@ const EVENTS: &[(&str, Parser)] = &[
     (" is now STARTING", |text| broker(text, Started)),
     ("] started", line::server_started),
     ("], started", line::server_started),
+    ("] shutting down", line::server_stops),
+    ("], shutting down", line::server_stops),
+    ("Halting Kafka.", |text| line::own_change(text, Halted)),
     ("Successfully registered broker ", |text| {
         broker(text, Registered)
     }),
@@ -96,6 +99,9 @@ const EVENTS: &[(&str, Parser)] = &[
     ("n the new epoch ", line::quorum_leader),
     ("Becoming the active controller", line::quorum_leader),
     ("Completed transition to ", line::raft_role),
+    ("Election timed out before", line::no_majority),
+    ("Election has timed out", line::no_majority),
+    ("Election was not granted", line::no_majority),
     ("Attempting durable transition to ", |_| Some(Vec::new())),
     (": changing ", line::bulk_change),
     ("RemoveTopicRecord for topic ", line::deletion),
@@ -113,6 +119,9 @@ const EVENTS: &[(&str, Parser)] = &[
     ("Deletion of topic ", line::deletion),
     // A ZooKeeper controller sends a state, or a broker receives it. The rows above say more about some of these lines.
     ("PartitionState(topicName='", line::sent_state),
+    ("PartitionState(controllerEpoch=", line::sent_state),
+    ("LeaderAndIsrInfo:(Leader:", line::sent_state),
+    ("UpdateMetadata request (Leader:", line::sent_state),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),
     ("CreateTime: ", |_| Some(Vec::new())),
@@ -150,6 +159,9 @@ const NOTABLE: &[&str] = &[
     "for reassigning partition ",
     "Becoming the active controller",
     "Did not receive fetch request from the majority",
+    "Election timed out before",
+    "Election has timed out",
+    "Election was not granted",
     "Renouncing the leadership",
     "successfully elected as ",
 ];

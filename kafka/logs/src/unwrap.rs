@@ -13,6 +13,7 @@ use super::json;
 use super::line::metadata;
 use super::pattern::Matches;
 use super::scan::{has_shape, is_exception};
+use super::width::WidestLines;
 
 /// The number of bytes that are read of a line, unless it is a series of JSON records.
 pub(crate) const JOINED_MAX: usize = 8 * 1024 * 1024;
@@ -72,12 +73,15 @@ impl Line<'_> {
 
 /// Passes each line of a log to `visit`. The lines of each process keep their order.
 ///
+/// Returns the number of the first line that was cut at the width of a window, if there is one.
+///
 /// # Errors
 /// If reading or `visit` fails, or a line has more than 1 GiB.
 pub fn unwrap_lines(
     file: &mut dyn BufRead,
     visit: &mut dyn FnMut(Line<'_>) -> io::Result<()>,
-) -> io::Result<()> {
+) -> io::Result<Option<u64>> {
+    let mut widest = WidestLines::default();
     let mut unwrapper = Unwrapper {
         visit: &mut |line| split_hidden_lines(line, visit),
         pending: BTreeMap::new(),
@@ -93,7 +97,7 @@ pub fn unwrap_lines(
         let room = (JOINED_MAX - bytes.len()) as u64;
         file.take(room).read_until(b'\n', &mut bytes)?;
         if bytes.is_empty() {
-            return unwrapper.flush();
+            return unwrapper.flush().map(|()| widest.first_cut());
         }
 
         line.is_cut = bytes.len() == JOINED_MAX && !bytes.ends_with(b"\n");
@@ -118,6 +122,7 @@ pub fn unwrap_lines(
         let whole = &bytes[..end];
         let text = str::from_utf8(whole).map_or_else(|_| String::from_utf8_lossy(whole), Cow::from);
         let text = &*without_colours(text.trim_end_matches(['\r', '\n']));
+        widest.add(line.number, text);
         unwrapper.saved_line(Line { text, ..line })?;
         bytes.drain(..end);
         line.number += 1;

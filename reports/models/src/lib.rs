@@ -636,7 +636,11 @@ fn searches(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
         .number("distinct states", |report| {
             TableCell::count(report.distinct_states)
         })
-        .number("transitions", |report| TableCell::count(report.transitions))
+        .number("transitions", |report| {
+            // A search that stops at its counterexample does not count them.
+            let is_counted = report.transitions > 0 || report.is_complete();
+            TableCell::number(is_counted.then_some(report.transitions as f64), count)
+        })
         .number("depth", |report| {
             TableCell::number(report.depth.map(f64::from), count)
         })

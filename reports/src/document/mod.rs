@@ -19,7 +19,7 @@ mod verdict;
 use std::path::{Path, PathBuf};
 
 use crate::wait::Account;
-use isrlab_runner::{Outcome, quoted};
+use isrlab_runner::{Outcome, quoted_path};
 use maud::{Markup, html};
 pub use runs::{ExternalRuns, replay, replay_command, search, sweep, thresholds, worst};
 use serde_json::Value;
@@ -346,5 +346,5 @@ impl Document {
 
 /// Returns the command that opens a scenario file in the playground.
 pub fn play_command(scenario: &Path) -> String {
-    format!("isrlab play {}", quoted(&scenario.to_string_lossy()))
+    format!("isrlab play {}", quoted_path(&scenario.to_string_lossy()))
 }

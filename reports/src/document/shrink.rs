@@ -1,7 +1,7 @@
 //! The document of `isrlab shrink`, which minimises a failing scenario while it keeps the failure.
 
 use isrlab_runner::shrink::{ReplacedFault, Shrunk, Size};
-use isrlab_runner::{ExitCode, Outcome, quoted};
+use isrlab_runner::{ExitCode, Outcome, quoted_path};
 use itertools::{Itertools, chain};
 use serde_json::json;
 
@@ -90,7 +90,7 @@ fn remarks(shrunk: &Shrunk) -> Vec<String> {
 fn file_blocks(shrunk: &Shrunk, files: &ShrunkFiles) -> [Block; 3] {
     let scenario = files.scenario.display().to_string();
     let page = files.page.display().to_string();
-    let mut replay = format!("isrlab replay {}", quoted(&scenario));
+    let mut replay = format!("isrlab replay {}", quoted_path(&scenario));
     if shrunk.finding.is_risk() {
         replay += &format!(" --require {}", shrunk.finding.property);
     }

@@ -1,10 +1,11 @@
 //! Finds the first difference between two runs of a scenario, by comparing their events.
 //!
-//! An event is a [`Kind`] in a partition, without the offsets and lengths that differ between any two runs.
+//! An event is a [`Kind`] in a partition, mostly without the offsets and lengths that differ between any two runs.
 //! Its first occurrence in one run is compared with its first in the other, and so on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_protocol::Offset;
 use isrlab_protocol::controller::kraft::ControllerError;
 use isrlab_sim::event::{BrokerChangeKind, Change, IsrChangeKind, PartitionIndex};
 use itertools::{Itertools, chain};
@@ -84,16 +85,21 @@ impl Kind {
     }
 }
 
-/// The times of each event of a run, in nanoseconds and in rising order.
+/// The events of a run.
 #[derive(Default)]
-struct Timetable(BTreeMap<Event, Vec<u64>>);
+struct Timetable {
+    /// The times of each event, in nanoseconds and in rising order.
+    events: BTreeMap<Event, Vec<u64>>,
+    /// The log end offsets before and after each truncation, by its event and its time.
+    truncations: BTreeMap<(Event, u64), [Offset; 2]>,
+}
 
 impl Timetable {
     fn of(run: LoggedRun<'_>) -> Self {
         let mut table = Timetable::default();
         table.add_changes(run);
         table.add_effects(run);
-        for ((kind, _), times) in &mut table.0 {
+        for ((kind, _), times) in &mut table.events {
             times.sort_unstable();
             times.dedup();
             if kind.counts_once() {
@@ -104,11 +110,20 @@ impl Timetable {
     }
 
     fn add(&mut self, at_ns: u64, kind: Kind, partition: Option<PartitionIndex>) {
-        self.0.entry((kind, partition)).or_default().push(at_ns);
+        self.events
+            .entry((kind, partition))
+            .or_default()
+            .push(at_ns);
     }
 
     fn times(&self, event: &Event) -> &[u64] {
-        self.0.get(event).map_or(&[], Vec::as_slice)
+        self.events.get(event).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the offsets of the occurrence with this `index`, if the `event` is a truncation.
+    fn offsets(&self, event: &Event, index: usize) -> Option<[Offset; 2]> {
+        let at = *self.times(event).get(index)?;
+        self.truncations.get(&(event.clone(), at)).copied()
     }
 
     /// Adds what the brokers and the controller did.
@@ -167,10 +182,12 @@ impl Timetable {
                 Change::LogsDiffer { partition, .. } => add(Kind::LogsDiffer, Some(partition)),
                 Change::Reassigned { partition, .. } => add(Kind::Reassigned, Some(partition)),
                 Change::Truncation(truncation) => {
-                    add(
-                        Kind::RemovesRecords(truncation.broker),
-                        Some(truncation.partition),
-                    );
+                    let kind = Kind::RemovesRecords(truncation.broker);
+                    let partition = Some(truncation.partition);
+                    add(kind.clone(), partition);
+                    let key = ((kind, partition), at.as_nanos());
+                    self.truncations
+                        .insert(key, [truncation.from, truncation.to]);
                 }
                 Change::LogDeleted {
                     partition, broker, ..
@@ -225,9 +242,9 @@ pub fn first_difference(left: LoggedRun<'_>, right: LoggedRun<'_>) -> String {
     let cuts = [left, right].into_iter().filter_map(|run| run.log.cut_at);
     let known_until = cuts.min().map(|at| at.as_nanos());
 
-    let events = chain(tables[0].0.keys(), tables[1].0.keys());
+    let events = chain(tables[0].events.keys(), tables[1].events.keys());
     let mismatches = events.filter_map(|event| {
-        let (at, index) = first_mismatch(tables[0].times(event), tables[1].times(event))?;
+        let (at, index) = first_mismatch(&tables, event)?;
         Some((at, event, index))
     });
     let first = mismatches
@@ -247,7 +264,10 @@ pub fn first_difference(left: LoggedRun<'_>, right: LoggedRun<'_>) -> String {
     let [in_left, in_right] = tables.each_ref().map(|table| {
         let times = table.times(event);
         match (times.get(index), known_until, times.last()) {
-            (Some(&at), ..) => format!("at {}", time(ms(at))),
+            (Some(&at), ..) => match table.offsets(event, index) {
+                Some([_, to]) => format!("at {}, to offset {to}", time(ms(at))),
+                None => format!("at {}", time(ms(at))),
+            },
             (None, Some(until), _) => format!("not by {}", time(ms(until))),
             (None, None, Some(&last)) => format!("not after {}", time(ms(last))),
             (None, None, None) => "never".to_owned(),
@@ -267,10 +287,20 @@ pub fn first_difference(left: LoggedRun<'_>, right: LoggedRun<'_>) -> String {
     )
 }
 
-/// Returns the earlier time and the index of the first occurrence that one list lacks, or has at another time.
-fn first_mismatch(left: &[u64], right: &[u64]) -> Option<(u64, usize)> {
-    let is_equal = |(left, right): &(&u64, &u64)| left.abs_diff(**right) <= TOLERANCE_NS;
-    let index = left.iter().zip(right).take_while(is_equal).count();
+/// Returns the earlier time and the index of the first occurrence that one run lacks, or has at another time.
+/// Two truncations also differ if they cut logs of the same length at different offsets.
+fn first_mismatch(tables: &[Timetable; 2], event: &Event) -> Option<(u64, usize)> {
+    let [left, right] = tables.each_ref().map(|table| table.times(event));
+    let cuts_elsewhere = |index| match tables.each_ref().map(|table| table.offsets(event, index)) {
+        [Some([from, to]), Some([other_from, other_to])] => from == other_from && to != other_to,
+        _ => false,
+    };
+    let is_equal = |&index: &usize| {
+        left[index].abs_diff(right[index]) <= TOLERANCE_NS && !cuts_elsewhere(index)
+    };
+    let index = (0..left.len().min(right.len()))
+        .take_while(is_equal)
+        .count();
     let at = chain(left.get(index), right.get(index)).min()?;
     Some((*at, index))
 }

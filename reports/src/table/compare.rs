@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
+use std::iter::zip;
 use std::path::Path;
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
@@ -152,7 +153,7 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
     let mut positions = Vec::new();
     for column in &columns {
         let Some(index) = unmatched.iter().position(|(_, name)| *name == column) else {
-            let column = quoted(Some(column));
+            let column = quoted(Some(column), 0);
             return Ok(Values::Differ(format!(
                 "has the column {column}, which the repetition lacks"
             )));
@@ -184,11 +185,14 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
                     }
                     differing.insert(index);
                     first.get_or_insert_with(|| {
+                        let [stored, again] = [row.get(index), new_row.get(position)];
+                        let bytes = zip(stored.unwrap_or_default(), again.unwrap_or_default());
+                        let equal = bytes.take_while(|(one, other)| one == other).count();
                         format!(
                             "first differs in row {number}, column {}: it has {}, and the repetition has {}",
                             name(index),
-                            quoted(row.get(index)),
-                            quoted(new_row.get(position))
+                            quoted(stored, equal),
+                            quoted(again, equal)
                         )
                     });
                 }
@@ -216,12 +220,16 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
     })
 }
 
-/// Quotes the start of a field, which a damaged row may lack.
-fn quoted(field: Option<&[u8]>) -> String {
+/// Quotes a field, which a damaged row may lack. Of a long one, it quotes the part around the byte at `place`.
+fn quoted(field: Option<&[u8]>, place: usize) -> String {
     let Some(field) = field else {
         return "no field".to_owned();
     };
-    let text = String::from_utf8_lossy(field);
+    let mut text = String::from_utf8_lossy(field).into_owned();
+    if place >= QUOTED_CHARS_MAX {
+        let start = text.floor_char_boundary(place - QUOTED_CHARS_MAX / 2);
+        text.replace_range(..start, "…");
+    }
     match text.char_indices().nth(QUOTED_CHARS_MAX) {
         Some((end, _)) => format!("\"{}…\"", &text[..end]),
         None => format!("\"{text}\""),

@@ -28,7 +28,7 @@ use isrlab_sim::spec::ClusterSpec;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-pub use self::command::{options, quoted};
+pub use self::command::{options, quoted, quoted_path};
 pub use self::file::RestoredPlan;
 pub use self::find::Find;
 pub(crate) use self::size::RUNS_MAX;

@@ -96,6 +96,11 @@ impl RuleFile {
         Ok(RuleFile { layer, table })
     }
 
+    /// Returns the text that [`Self::parse`] reads; `None` for a formula that was given as an expression.
+    pub fn text(&self) -> Option<&str> {
+        (!self.layer.is_expression()).then(|| self.layer.text())
+    }
+
     /// Returns the values of the file.
     pub fn table(&self) -> &Rule {
         &self.table
@@ -150,9 +155,22 @@ impl InvariantFile {
     /// # Errors
     /// If the file cannot be read, has a mistake, or has no invariant.
     pub fn load(path: &str, faults: &[FaultSpec]) -> Result<InvariantFile, LoadError> {
-        const ACCEPTED: &str = "one or more [[invariant]] tables";
         let text = read_file(Path::new(path), "a file with invariants", |_| None)?;
-        let layer = Layer::new(LayerKind::Invariants, path, &text);
+        Self::parse(&text, path, faults)
+    }
+
+    /// Returns the text of the file.
+    pub fn text(&self) -> &str {
+        self.layer.text()
+    }
+
+    /// Like [`Self::load`], for the `text` of the file at `path`.
+    ///
+    /// # Errors
+    /// If the text has a mistake, or has no invariant.
+    pub fn parse(text: &str, path: &str, faults: &[FaultSpec]) -> Result<InvariantFile, LoadError> {
+        const ACCEPTED: &str = "one or more [[invariant]] tables";
+        let layer = Layer::new(LayerKind::Invariants, path, text);
 
         let check = |tables: Vec<file::Invariant>, root: Location| {
             if tables.is_empty() {
@@ -171,12 +189,12 @@ impl InvariantFile {
             .any(|line| line.trim_start().starts_with("title"));
         if is_scenario {
             let of_scenario = |file: ScenarioFile, root| check(file.invariants, root);
-            return read(&text, path, SchemaNode::root(), of_scenario);
+            return read(text, path, SchemaNode::root(), of_scenario);
         }
 
         // A rule can have `[[invariant]]` tables too, so its schema serves here. Its other keys are refused.
         read(
-            &text,
+            text,
             path,
             SchemaNode::section("rule"),
             |file: Rule, root| match root.keys().into_iter().find(|&key| key != "invariant") {

@@ -214,3 +214,14 @@ fn an_unwritable_folder_is_an_error_in_a_new_junit_report() {
         assert!(junit.contains("<error") && junit.contains(&path), "{junit}");
     }
 }
+
+#[test]
+fn a_printed_path_does_not_look_like_an_option() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    let line = "isrlab worst mine.toml --set fuzz.kinds=crash --seeds 1 --out=-results";
+    let out = lab.run_line(line).out;
+    let (_, rest) = out.split_once("isrlab play ").expect(&out);
+    let path = rest.lines().next().unwrap();
+    lab.run_line(&format!("isrlab validate {path}")).code(0);
+}

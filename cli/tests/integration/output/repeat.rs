@@ -196,7 +196,7 @@ fn a_folder_that_cannot_be_repeated_says_why() {
 
     for (old, new, reason) in [
         ("\"exit_code\": 0", "\"exit_code\": null", "is unfinished"),
-        ("\"replay\"", "\"check\"", "holds a model check"),
+        ("\"replay\"", "\"check\"", "plan.json: is damaged"),
         ("\"replay\"", "\"logs\"", "holds a report on logs"),
         ("\"replay\"", "\"reproduce\"", "on real brokers"),
         ("{", "", "manifest.json that is damaged"),
@@ -212,4 +212,69 @@ fn a_folder_that_cannot_be_repeated_says_why() {
     refused("is missing");
     std::fs::remove_file(lab.path("results/manifest.json")).unwrap();
     refused("is a folder without results");
+}
+
+#[test]
+fn a_model_check_is_repeated_without_its_files() {
+    let lab = Lab::new();
+    for command in [
+        "isr --rule eager.toml --invariants own.toml --followers 1 --property stays-in-isr",
+        "mirror-lag --rule 'end_offset - lro' --condition restart",
+    ] {
+        lab.write("eager.toml", "leaves = 'lag > 0'");
+        lab.write(
+            "own.toml",
+            "[[invariant]]\nname = 'own'\nholds = 'hw <= leo'",
+        );
+        lab.run_line(&format!("isrlab check {command} --out first --force"))
+            .code(1);
+        lab.write("eager.toml", "leaves = 'base'");
+        std::fs::remove_file(lab.path("own.toml")).unwrap();
+
+        let line = "isrlab replay first --out second --force --format json";
+        let got = lab.run_line(line).code(1).json();
+        assert_eq!(got["repetition"]["identical"], true);
+        for file in ["results.csv", "plan.json"] {
+            let [first, second] =
+                ["first", "second"].map(|folder| lab.read(&format!("{folder}/{file}")));
+            assert_eq!(first, second);
+        }
+    }
+}
+
+#[test]
+fn a_stored_check_cannot_name_an_output() {
+    let lab = Lab::new();
+    let line = "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --out o";
+    lab.run_line(line).code(1);
+    let outputs = r#""isr", "--save", "a.toml", "--junit", "b.xml", "--out", "c","#;
+    lab.write(
+        "o/plan.json",
+        lab.read("o/plan.json").replace(r#""isr","#, outputs),
+    );
+    lab.run_line("isrlab replay o --no-files").code(1);
+    assert_eq!(lab.names(""), ["o"]);
+}
+
+#[test]
+fn a_long_field_is_quoted_where_it_differs() {
+    let lab = Lab::new();
+    let sentence = "the producer loses no record ".repeat(4) + "at all";
+    let expectation = format!("[[expect]]\nthat = '{sentence}'\nholds = 'records_lost == 0'");
+    lab.write("s.toml", format!("{SMALL}{expectation}"));
+    lab.run_line("isrlab replay s.toml --seed 1 --out o");
+    lab.write(
+        "o/checks.csv",
+        lab.read("o/checks.csv").replace("at all", "today"),
+    );
+
+    let got = lab
+        .run_line("isrlab replay o --no-files --format json")
+        .code(1)
+        .json();
+    let details = got["repetition"]["tables"].to_string();
+    assert!(
+        details.contains("record today") && details.contains("record at all"),
+        "{details}"
+    );
 }

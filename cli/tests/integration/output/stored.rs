@@ -108,3 +108,16 @@ fn isrlab_knows_each_folder_as_its_own() {
     let manifest = lab.read("recorded/manifest.json");
     assert!(manifest.contains(env!("CARGO_PKG_VERSION")), "{manifest}");
 }
+
+#[test]
+#[ignore = "slow: .ci/run"]
+fn a_search_replaces_its_own_older_folder() {
+    let lab = stored();
+    let manifest = lab.json("fuzz/manifest.json");
+    let command = manifest["command"].as_str().unwrap();
+    lab.run_line(&format!("{command} --out fuzz")).code(1);
+    assert_eq!(
+        lab.json("fuzz/manifest.json")["version"],
+        env!("CARGO_PKG_VERSION")
+    );
+}

@@ -7,6 +7,7 @@ mod reduce;
 mod shrink;
 mod sweep;
 mod sweep_differences;
+mod sweep_order;
 mod sweep_output;
 mod worst;
 mod worst_baseline;

@@ -169,6 +169,7 @@ impl<'a> View<'a> {
             "lines": input.lines,
             "lines_unrelated": input.lines_unrelated,
             "lines_not_understood": input.lines_not_understood,
+            "first_cut_line": input.first_cut,
             "lines_without_time": input.lines_without_time,
             "lines_unreadable": input.lines_unreadable,
             "time_problems": input.time_problems,
@@ -178,6 +179,7 @@ impl<'a> View<'a> {
             "brokers": brokers.collect_vec(),
             "controller_gaps": history.controller_gaps,
             "resignations": history.resignations,
+            "failed_elections": history.failed_elections,
             "bulk_changes": history.bulk_changes,
             "deleted_topics": history.deleted_topics,
             "partitions": history.partitions,
@@ -454,6 +456,11 @@ impl<'a> View<'a> {
                 gap.voter,
                 end.unwrap_or_default()
             ));
+        }
+
+        for (voter, &elections) in &history.failed_elections {
+            let elections = counted(elections, "election");
+            remarks.push(format!("Voter {voter} found no majority in {elections}."));
         }
 
         if let Some(gap) = history

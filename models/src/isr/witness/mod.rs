@@ -552,6 +552,10 @@ pub(super) fn describe_action(
     for &slot in &decisions.awaited_outside {
         if removed.contains(slot) {
             text += &format!(". Commits still wait for {}", broker(slot));
+            if setting.own_rule().is_some() {
+                text += ", because high.watermark.waits is true. \
+                         The leader evaluates that again only with an append, a fetch or an ISR change";
+            }
         }
     }
     text

@@ -6,6 +6,7 @@
 
 use isrlab_runner::estimates::{CLEAR_PAIRS_MIN, Difference, Direction};
 use isrlab_runner::{MAIN_METRICS, PlanResults, ProfileComparison, Statistic};
+use isrlab_sim::summary::MetricId::{self, *};
 use itertools::{Itertools, chain};
 
 use crate::document::{Block, Section, TableBuilder, TableCell};
@@ -17,6 +18,28 @@ use crate::wording;
 /// The maximum number of rows by default, and with `--verbose`.
 const BRIEF_ROWS_MAX: usize = 20;
 const ROWS_MAX: usize = 200;
+
+/// The metrics of replicas and brokers. A client notices none of them by itself.
+const INTERNAL: [MetricId; 14] = [
+    UnderMinIsrClockMs,
+    UnderReplicatedMs,
+    UnderReplicatedClockMs,
+    IsrShrinks,
+    IsrExpands,
+    IsrShrinkFirstMs,
+    IsrFlaps,
+    IsrStayedOut,
+    IsrLeftAtEnd,
+    LeaderChanges,
+    RecoveryMs,
+    LagMessagesMax,
+    CatchUpBytesLast,
+    BrokerTimeouts,
+];
+
+fn is_internal(metric: Statistic) -> bool {
+    INTERNAL.map(Statistic::from).contains(&metric)
+}
 
 /// One metric in one comparison.
 #[derive(Clone, Copy)]
@@ -72,9 +95,16 @@ fn blocks(grid: &Grid<'_>) -> Vec<Block> {
         } else {
             ""
         };
-        format!(
-            "Clear differences from {baseline}, the largest first (means paired by seed{intervals}):"
-        )
+        let order = match clear
+            .iter()
+            .map(|row| is_internal(row.metric))
+            .all_equal_value()
+        {
+            Ok(true) => "only in metrics of brokers and replicas",
+            Ok(false) => "the largest first",
+            Err(_) => "first those that clients notice",
+        };
+        format!("Clear differences from {baseline}, {order} (means paired by seed{intervals}):")
     };
     let brief = table(grid, brief, BRIEF_ROWS_MAX);
 
@@ -117,7 +147,7 @@ fn largest_of_each<'a>(rows: &[Row<'a>]) -> Vec<Row<'a>> {
     largest.collect()
 }
 
-/// Returns each metric in each comparison, the largest difference first.
+/// Returns each metric in each comparison: first those that clients notice, and among them the largest difference first.
 ///
 /// A time is neither larger nor smaller than a count, so each unit has its own rows, in the order of `metrics`.
 fn rows<'a>(differences: &'a [ProfileComparison], metrics: &[Statistic]) -> Vec<Row<'a>> {
@@ -130,8 +160,10 @@ fn rows<'a>(differences: &'a [ProfileComparison], metrics: &[Statistic]) -> Vec<
     });
 
     // A metric without a clear difference must not bring its unit to the top.
-    let all = all.sorted_by_key(|row| !row.difference.direction.matters());
-    let by_unit = grouped(all.map(|row| (wording::unit(row.metric), row)));
+    let all =
+        all.sorted_by_key(|row| (is_internal(row.metric), !row.difference.direction.matters()));
+    let by_unit =
+        grouped(all.map(|row| ((is_internal(row.metric), wording::unit(row.metric)), row)));
     let largest_first =
         |one: &Row<'_>, other: &Row<'_>| other.difference.size().total_cmp(&one.difference.size());
     by_unit

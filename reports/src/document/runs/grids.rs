@@ -45,9 +45,10 @@ pub(crate) fn section(grid: &Grid<'_>) -> Section {
         all.push(MetricId::IsrShrinks.into());
     }
     let mut main = main_metrics(grid, &all);
-    if !is_list && plan.plots.is_empty() {
+    if !is_list {
         main.truncate(1);
     }
+    let main = chain!(plan.plots.clone(), main).unique().collect_vec();
 
     let layout = |metrics: &[Statistic], detail| {
         if grid.is_ranked() {
@@ -71,14 +72,10 @@ pub(crate) fn section(grid: &Grid<'_>) -> Section {
     Section::new("grids", title, chain!(brief, [verbose], notes))
 }
 
-/// Returns the metrics of `--plot`, or else those that the user's checks limit, or else `all`.
+/// Returns the metrics that the user's checks limit, or else `all`.
 /// Those that explain a violation come first, and then those that vary.
 fn main_metrics(grid: &Grid<'_>, all: &[Statistic]) -> Vec<Statistic> {
     let results = grid.results;
-    if !results.plan.plots.is_empty() {
-        return results.plan.plots.clone();
-    }
-
     let violated = limited_metrics(results, |status| status >= Status::Allowed);
     let limited = limited_metrics(results, |_| true);
     let mut metrics = chain!(grid.violation_metric(), limited).collect_vec();

@@ -79,7 +79,16 @@ pub(super) fn entry(results: &PlanResults, problem: &Problem<'_>, runs: WhichRun
         entry.add_wait(account);
     }
     let all = totals.iter().flat_map(|total| {
+        // The evidence already counts the failures among the command's own seeds.
+        let has_count = results.shown_runs().is_none()
+            && results.seeds_judged().count > 1
+            && !runs(results, total).is_empty();
+        let explanation = total.check.explanation.as_ref();
+        let sample = explanation.and_then(|explanation| explanation.sample.as_ref());
+        let counts_again = has_count && sample.is_some_and(|sample| sample.runs_added > 0);
+
         let lines = advice(&total.check).into_iter();
+        let lines = lines.filter(move |(label, _)| !(counts_again && *label == Label::When));
         lines.map(|line| (line, &total.profile))
     });
     for ((label, text), profiles) in grouped(all) {
@@ -568,6 +577,6 @@ pub(super) fn replay_of_file(path: &Path, required: Option<&str>, needs_test: bo
         None if needs_test => " --strict".to_owned(),
         None => String::new(),
     };
-    let file = isrlab_runner::quoted(&path.to_string_lossy());
+    let file = isrlab_runner::quoted_path(&path.to_string_lossy());
     format!("isrlab replay {file}{option} --verbose")
 }

@@ -1,7 +1,10 @@
-//! The result of a sweep with three or more keys: a ranking of their [effects](Effect), and the combinations that fail.
+//! The result of a sweep with three or more keys: a ranking of their [effects](Effect), and the combinations that pass and
+//! that fail.
+
+use std::cmp::Reverse;
 
 use isrlab_runner::estimates::{Difference, INTERVAL_SEEDS_MIN};
-use isrlab_runner::{CellResult, Effect, EffectKind, Statistic};
+use isrlab_runner::{CellResult, CheckTotal, Effect, EffectKind, Statistic};
 use itertools::{Itertools, chain};
 
 use super::cells::CellMarks;
@@ -13,11 +16,11 @@ use crate::wording;
 
 /// An interaction is strong if it is at least this share of the largest effect.
 const STRONG_SHARE: f64 = 0.5;
-/// The maximum number of lines about combinations that did not pass: by default, and with `--verbose`.
-const BRIEF_FAILURES_MAX: usize = 20;
-const FAILURES_MAX: usize = 1_000;
+/// The maximum number of lines about combinations that passed, and about the others: by default, and with `--verbose`.
+const BRIEF_LINES_MAX: usize = 20;
+const LINES_MAX: usize = 1_000;
 
-/// Returns a ranking for each metric and profile, and then the combinations that did not pass.
+/// Returns a ranking for each metric and profile, and then the combinations that passed and those that did not.
 pub(super) fn blocks(
     grid: &Grid<'_>,
     metrics: &[Statistic],
@@ -56,11 +59,14 @@ pub(super) fn blocks(
     if let Some(last) = parts.last_mut() {
         last.push(Block::Note(method(grid, &shown)));
     }
-    let failures_max = match verbosity {
-        Verbosity::Brief => BRIEF_FAILURES_MAX,
-        Verbosity::Verbose => FAILURES_MAX,
+    let lines_max = match verbosity {
+        Verbosity::Brief => BRIEF_LINES_MAX,
+        Verbosity::Verbose => LINES_MAX,
     };
-    parts.push(failures(grid, marks, failures_max));
+    let failures = failures(grid, marks, lines_max);
+    if !failures.is_empty() {
+        parts.extend([passes(grid, marks, lines_max), failures]);
+    }
     Block::paragraphs(parts)
 }
 
@@ -189,6 +195,61 @@ fn interaction(effect: &Effect) -> Option<String> {
         wording::signed(*metric, difference.pairs.to.mean()?),
         wording::difference(*metric, difference),
     ))
+}
+
+/// Tabulates up to `rows_max` combinations that passed, with the worst value of each limit.
+///
+/// The one whose closest limit is the furthest comes first. If that is a tie, the next limit decides.
+fn passes(grid: &Grid<'_>, marks: &CellMarks, rows_max: usize) -> Vec<Block> {
+    let results = grid.results;
+    let plan = &results.plan;
+    let of_cells = results
+        .checks
+        .iter()
+        .filter(|total| !total.check.margins.is_empty());
+    let limits = of_cells.into_group_map_by(|total| total.cell);
+    let limits_of = |cell: &CellResult| limits.get(&Some(cell.cell)).into_iter().flatten();
+
+    let cells = results.cells.iter();
+    let passed = cells
+        .filter(|cell| marks.judged.contains(&cell.cell) && marks.problem(cell).is_none())
+        .sorted_by_cached_key(|cell| {
+            let margins = limits_of(cell).flat_map(|total| &total.check.margins);
+            Reverse(margins.sorted().collect_vec())
+        })
+        .collect_vec();
+    if passed.is_empty() {
+        return Vec::new();
+    }
+
+    let omitted = passed.len().saturating_sub(rows_max);
+    let mut table = TableBuilder::new(
+        "Combinations that passed",
+        passed.into_iter().take(rows_max),
+    );
+    if plan.profiles.len() > 1 {
+        table.text("profile", |cell| cell.profile.clone());
+    }
+    for (position, axis) in plan.axes.iter().enumerate() {
+        table.text(axis.key(), |cell| {
+            let has_effect = plan.affects(axis, plan.profile(cell.cell));
+            let value = &axis.values()[grid.point(cell)[position]];
+            if has_effect { value.text() } else { "any" }
+        });
+    }
+    let worst_value = |total: &&CheckTotal| {
+        let measured = total.check.measurement.as_deref()?;
+        let value = wording::measured_value(measured);
+        Some(format!("{} = {value}", measured.quantity))
+    };
+    table.text("worst values", |cell| {
+        limits_of(cell).filter_map(worst_value).join(", ")
+    });
+    table.table.has_notes = true;
+
+    let heading = Block::note("Combinations that passed, the largest margin first:");
+    let note = (omitted > 0).then(|| format!("checks.csv has {} more.", count(omitted)));
+    chain!([heading, table.build()], note.map(Block::Note)).collect()
 }
 
 /// Lists the combinations that did not pass, in up to `lines_max` lines. A key that never changes a mark is left out.

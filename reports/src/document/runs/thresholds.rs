@@ -172,21 +172,21 @@ fn table(thresholds: Thresholds<'_>, caption: &str, text: impl Fn(&Threshold) ->
 
     for (index, axis) in plan.varied_axes().iter().enumerate() {
         let key = AxisQuantity::new(axis, &plan.scenario.file().producers);
-        // The key is the clearest title, unless the values are shown as another quantity.
-        let title = match key.converted_column {
-            Some(_) => &key.title,
-            None => axis.key(),
-        };
-        table.text(title, |&cell| {
-            let (_, value) = plan.point(cell)[index];
-            match axis.unit() {
-                // Only the title of such a quantity has its unit.
-                Some(ColumnUnit::PerSecond | ColumnUnit::Bytes) => {
-                    axis.values()[value].text().to_owned()
-                }
-                _ => key.values[value].clone(),
-            }
-        });
+        let value = |cell: usize| plan.point(cell)[index].1;
+        let as_typed = |&cell: &usize| axis.values()[value(cell)].text();
+        let as_quantity = |&cell: &usize| key.values[value(cell)].clone();
+
+        // Only the title of a rate or a size has its unit.
+        let lacks_unit = matches!(axis.unit(), Some(ColumnUnit::PerSecond | ColumnUnit::Bytes));
+        if key.converted_column.is_some() {
+            table
+                .text(axis.key(), as_typed)
+                .text(&key.title, as_quantity);
+        } else if lacks_unit {
+            table.text(axis.key(), as_typed);
+        } else {
+            table.text(axis.key(), as_quantity);
+        }
     }
     for (index, profile) in plan.profiles.iter().enumerate() {
         table.text(profile.name(), |&cell| text(thresholds.at(cell + index)));

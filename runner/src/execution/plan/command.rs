@@ -178,7 +178,7 @@ impl Plan {
     ) -> String {
         let mut command = format!("isrlab {verb}");
         if !self.reference.is_empty() {
-            command += &format!(" {}", quoted(&self.reference));
+            command += &format!(" {}", quoted_path(&self.reference));
         }
         if self.scenario.allows_outside_files() {
             command += " --allow-outside-files";
@@ -242,12 +242,22 @@ pub fn options(name: &str, values: impl IntoIterator<Item = impl ToString>) -> S
         .collect()
 }
 
+/// Like [`quoted`], for a path that is no value of an option. One that begins with a hyphen must not look like an option.
+pub fn quoted_path(path: &str) -> String {
+    if path.starts_with('-') && path != "-" {
+        quoted(&format!("./{path}"))
+    } else {
+        quoted(path)
+    }
+}
+
 /// Quotes a word of a command, if it needs that.
 ///
 /// Result files hold commands, so the quotes must not depend on the platform. Double quotes work in POSIX shells, cmd
 /// and PowerShell. A word that a shell would change between them gets single quotes, which cmd does not know.
 pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,+@%".contains(c);
+    // PowerShell before 7.3 reads `10s,30s` as a list, and drops the last suffix.
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:+@%".contains(c);
     // zsh replaces a word that starts with `=`, and PowerShell one that starts with `@`.
     if !word.is_empty() && !word.starts_with(['=', '@']) && word.chars().all(plain) {
         return word.to_owned();
@@ -270,7 +280,15 @@ mod tests {
     #[test]
     fn words_are_quoted_for_as_many_shells_as_possible() {
         assert_eq!(quoted("linger.ms=10s"), "linger.ms=10s");
-        for word in ["", "my file.toml", "it's", "@a", "a != 0", r"C:\a b"] {
+        for word in [
+            "",
+            "my file.toml",
+            "it's",
+            "@a",
+            "a=10s,30s",
+            "a != 0",
+            r"C:\a b",
+        ] {
             assert_eq!(quoted(word), format!("\"{word}\""));
         }
         for word in [r#"x="a""#, "$a", "`a`", "!a", r"\\a", r"a\"] {

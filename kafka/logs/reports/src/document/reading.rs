@@ -17,10 +17,16 @@ pub(super) fn remarks(input: &LogInput) -> impl Iterator<Item = String> {
             names.format(", ")
         )
     });
+    let cut = input.first_cut.as_ref().map(|location| {
+        format!(
+            "Long lines were cut or wrapped, first at {location}, as PowerShell does at the width of its window. \
+             So events can be missing or wrong. Pass the original file."
+        )
+    });
     let malformed = input.first_not_understood.as_ref().map(|location| {
         format!(
-            "{} like an event, but could not be parsed, first at {location}. Long lines may have been wrapped or cut, \
-             as PowerShell does at the width of its window. Then more events can be missing.",
+            "{} like an event, but could not be parsed, first at {location}. If lines were wrapped or cut, \
+             more events can be missing.",
             plural(input.lines_not_understood as usize, "line looks", "lines look")
         )
     });
@@ -55,5 +61,5 @@ pub(super) fn remarks(input: &LogInput) -> impl Iterator<Item = String> {
              within a second. `kubectl logs --timestamps` and `docker logs -t` add exact times."
         ),
     });
-    chain!(skipped, malformed, unreadable, times)
+    chain!(skipped, cut, malformed, unreadable, times)
 }

@@ -528,3 +528,45 @@ fn zstd_is_read() {
     let logs = Logs::read(&["tests/logs/server.log.zst".into()]).unwrap();
     assert_eq!(facts(&logs), "-2:Written");
 }
+
+#[test]
+fn lines_that_were_cut_at_a_width_are_named() {
+    let whole = include_str!("../logs/cases/leader-paused.log");
+    assert_eq!(read(whole).input.first_cut, None);
+    for width in [80, 120, 160] {
+        let cut = whole
+            .lines()
+            .map(|line| &line[..line.len().min(width)])
+            .join("\n");
+        assert_shows(&read(&cut), &["Long lines were cut or wrapped"]);
+    }
+}
+
+#[test]
+fn no_whole_log_looks_cut() {
+    for folder in ["tests/logs", "../../validation/logs/4.4.0"] {
+        assert_eq!(Logs::read(&[folder.into()]).unwrap().input.first_cut, None);
+    }
+}
+
+#[test]
+fn the_requests_of_an_old_controller_show_and_confirm_changes() {
+    let logs = read_case("isr-in-metadata");
+    assert_eq!(facts(&logs), "-5 +5");
+    assert_shows(&logs, &["events-0 4 [4,5] 09:20:01.400"]);
+}
+
+#[test]
+fn a_broker_that_is_stopped_while_it_starts_halts() {
+    let logs = read_case("stopped-while-starting");
+    assert_eq!(facts(&logs), "shutting-down:2 halted:2");
+}
+
+#[test]
+fn a_voter_without_a_majority_is_named() {
+    let logs = read_lines(&[
+        "INFO [RaftManager id=3] Election timed out before receiving sufficient vote responses to become candidate.",
+        "INFO [RaftManager id=3] Election has timed out, backing off for 100ms before becoming a candidate again",
+    ]);
+    assert_shows(&logs, &["Voter 3 found no majority in 2 elections."]);
+}
