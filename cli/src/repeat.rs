@@ -62,7 +62,7 @@ pub(crate) fn replay(command: ReplayCommand, matches: &ArgMatches) -> Result<Exi
     refuse_changes(path, matches)?;
     if Manifest::find(path)?.is_some_and(|manifest| manifest.kind == CommandKind::Check) {
         refuse_remote()?;
-        return Ok(check::repeat(path, args.run)?);
+        return Ok(check::repeat(path.to_owned(), args.run)?);
     }
 
     let (original, mut plan) = Original::open(path)?;

@@ -1,6 +1,6 @@
 //! The `plan.json` of a model check, and `isrlab replay FOLDER` for such a folder.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use clap::{Command, FromArgMatches, Subcommand};
 use isrlab::model_args::InputFiles;
@@ -67,8 +67,8 @@ impl StoredCheck {
 }
 
 /// Repeats the check in `folder`, and compares the tables. Only `options` decide what is written, and where.
-pub(crate) fn repeat(folder: &Path, options: RunArgs) -> Result<ExitCode, RunError> {
-    let (original, json) = Original::open_check(folder)?;
+pub(crate) fn repeat(folder: PathBuf, options: RunArgs) -> Result<ExitCode, RunError> {
+    let (original, json) = Original::open_check(&folder)?;
     let damaged = |error: &dyn std::fmt::Display| {
         let file = folder.join(PLAN_FILE);
         RunError::refused(format!("{}: is damaged: {error}", file.display()))

@@ -618,7 +618,11 @@ mod tests {
         let code = |lost, exited: &[i32]| {
             exit_code(table, Strictness::Strict, |run, _| {
                 run.findings.producers[0].partitions = 0..1;
-                run.findings.outages.impaired.partitions.push(Default::default());
+                run.findings
+                    .outages
+                    .impaired
+                    .partitions
+                    .push(Default::default());
                 run.findings.producers[0].records.lost = lost;
                 run.exited.extend(exited);
             })

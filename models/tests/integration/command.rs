@@ -30,7 +30,9 @@ pub(crate) fn results(line: &str) -> ModelCheckResults {
         .partition(|(name, _)| SEARCH_OPTIONS.contains(name));
 
     let args = ModelArgs::from_parameters(check, &of_model).expect(line);
-    let mut request = args.request(|_, _| ()).expect(line);
+    let mut request = args
+        .request(|_, _| (), &mut Default::default())
+        .expect(line);
     for (name, value) in of_search {
         let number = || value.parse::<u64>().expect("a number");
         match name {

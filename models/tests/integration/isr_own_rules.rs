@@ -32,7 +32,9 @@ pub(crate) fn values(rule: &str, options: &str) -> IsrOptions {
     }
 
     let args = ModelArgs::from_parameters("isr", &parameters).expect(options);
-    let request = args.request(|_, _| ()).expect(options);
+    let request = args
+        .request(|_, _| (), &mut Default::default())
+        .expect(options);
     let ModelOptions::Isr(values) = request.options().clone() else {
         panic!("the options of another model");
     };

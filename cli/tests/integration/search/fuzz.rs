@@ -1,6 +1,5 @@
 //! `isrlab fuzz` as a command. `parts.rs` tests resuming.
 
-
 use crate::common::*;
 
 const CLUSTER: &str = r#"title = "three brokers"

@@ -16,8 +16,8 @@ use isrlab_runner::{
 };
 use isrlab_scenarios::{ALLOW_ALL, CheckNames};
 use isrlab_sim::event::Cause;
-use isrlab_sim::summary::MetricId;
 use isrlab_sim::event::Condition;
+use isrlab_sim::summary::MetricId;
 use itertools::Itertools;
 use maud::html;
 
@@ -577,7 +577,10 @@ fn coverage_counts(results: &PlanResults, search: &FuzzFindings) -> Block {
     let mut pairs = vec![
         ("simulated events", count(search.events)),
         ("combinations of situations reached", count(search.states)),
-        ("situations never reached", or_none(never_reached.collect(), "; ")),
+        (
+            "situations never reached",
+            or_none(never_reached.collect(), "; "),
+        ),
         (
             "faults that never had an effect",
             or_none(faults_without_effect.unique().collect(), ", "),
