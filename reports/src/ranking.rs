@@ -108,7 +108,8 @@ pub(crate) fn why(plan: &Plan, ranking: &Ranking, run: &RankedRun) -> String {
             _ => text,
         }
     });
-    chain!(of_wait, of_violation).join("; ")
+    let of_loop = run.has_restart_loop.then(|| "a restart loop".to_owned());
+    chain!(of_loop, of_wait, of_violation).join("; ")
 }
 
 /// Sums up the wait of a run.

@@ -19,13 +19,6 @@ use isrlab_sim::summary::{METRICS, Metric, MetricId, RunSummary};
 /// The reason why a real run has not tested a check.
 const NOT_OBSERVED: &str = "not observed on real brokers";
 
-/// No slow machine and no exit of a node explains that one of these is too high.
-const NEVER_EXPLAINED: [MetricId; 3] = [
-    MetricId::RecordsLost,
-    MetricId::RecordsDuplicated,
-    MetricId::RecordsReadThenLost,
-];
-
 /// Whether a real run checks the property of this check.
 fn is_checked(check: &Observation) -> bool {
     Property::ALL
@@ -70,11 +63,15 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
         })
     };
 
-    let broken_limits: Vec<_> = scenario
-        .expectations()
-        .iter()
-        .map(|expectation| broken_limits(&summary, expectation))
-        .collect();
+    let readings = scenario.expectations().iter().map(|expectation| {
+        let selected = expectation.subset().map(|subset| summary.select(subset));
+        let summary = selected.as_ref().unwrap_or(&summary);
+        (
+            breaks_limit(summary, expectation),
+            counts_damage(summary, expectation),
+        )
+    });
+    let (breaks_limit, counts_damage): (Vec<_>, Vec<_>) = readings.unzip();
 
     // Read the summary like that of a simulation, in which an expected violation does not cut the run short.
     let mut simulated = cell.clone();
@@ -100,7 +97,7 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
 
         let violates = &scenario.file().expectations[index].violates;
         let demands_harm =
-            check.is_violated() && fails_ideally(expectation) && broken_limits[index].is_empty();
+            check.is_violated() && fails_ideally(expectation) && !breaks_limit[index];
         Some(if violates.as_ref().is_some_and(|name| name != "nothing") {
             untested(Gap::Inapplicable, "no build has to violate a property")
         } else if !is_observable(expectation) {
@@ -114,9 +111,8 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
     });
     let observed = observed.map(|observation| {
         let index = observation.id.expectation();
-        let mut broken = index.into_iter().flat_map(|index| &broken_limits[index]);
-        let is_explained = disturbance.explains(&observation)
-            && !broken.any(|metric| NEVER_EXPLAINED.contains(metric));
+        let is_explained =
+            disturbance.explains(&observation) && !index.is_some_and(|index| counts_damage[index]);
         let disturbed = is_explained.then_some(Void::Disturbance);
         Observation {
             voided_by: observation.voided_by.or(disturbed),
@@ -133,11 +129,22 @@ pub fn evaluate(cell: &Cell, summary: RunSummary, disturbance: Disturbance) -> R
     record
 }
 
-/// Returns the metrics that are worse than the expectation's range. An exact count above 0 is no limit.
-fn broken_limits(summary: &RunSummary, expectation: &Expectation) -> Vec<MetricId> {
-    let selected = expectation.subset().map(|subset| summary.select(subset));
-    let summary = selected.as_ref().unwrap_or(summary);
-    let broken = expectation.metrics().into_iter().filter(|metric| {
+/// Whether the expectation counts records that were lost or duplicated. No slow machine and no exit explains those.
+fn counts_damage(summary: &RunSummary, expectation: &Expectation) -> bool {
+    expectation.metrics().iter().any(|metric| {
+        let damage = match metric.id {
+            MetricId::RecordsLost | MetricId::RecordsKept => MetricId::RecordsLost,
+            id @ (MetricId::RecordsDuplicated | MetricId::RecordsReadThenLost) => id,
+            _ => return false,
+        };
+        let count = damage.metric().value(summary);
+        count.is_some_and(|count| count.as_f64() > 0.0)
+    })
+}
+
+/// Whether a metric is worse than the expectation's range. An exact count above 0 is no limit.
+fn breaks_limit(summary: &RunSummary, expectation: &Expectation) -> bool {
+    expectation.metrics().iter().any(|metric| {
         let Some((low, high)) = expectation.own_bounds(metric.id) else {
             return false;
         };
@@ -153,8 +160,7 @@ fn broken_limits(summary: &RunSummary, expectation: &Expectation) -> Vec<MetricI
             value > high
         };
         is_worse && !is_exact_count
-    });
-    broken.map(|metric| metric.id).collect()
+    })
 }
 
 fn is_observed(metric: &Metric) -> bool {

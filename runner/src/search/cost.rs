@@ -93,12 +93,32 @@ impl TypicalRun {
             return Some(finished_at / finished as f64);
         }
 
-        // The start of a run is not typical, so the rest has the speed of the later readings.
-        let last = readings.len() - 1;
-        let [(from_s, from), (to_s, to)] = [readings[last / 2], readings[last]];
-        let left = self.length.as_nanos().saturating_sub(to.as_nanos()) as f64;
-        Some(to_s + (to_s - from_s) * left / (to - from).as_nanos().max(1) as f64)
+        let longest = self.steps() / self.runs.max(1.0) * STEP_SECONDS_MAX;
+        Some(extrapolate(&readings, self.length).min(longest.max(seconds())))
     }
+}
+
+/// Returns the CPU seconds of a run of this `length`, from `readings` of the CPU seconds and the virtual time.
+fn extrapolate(readings: &[(f64, SimTime)], length: SimDuration) -> f64 {
+    let last = readings.len() - 1;
+    let (to_s, to) = readings[last];
+
+    // A repetition of the run starts again, or reports only the time at which the run ended.
+    let is_late = to.as_nanos() > length.as_nanos() / 2;
+    let is_repeating = readings
+        .array_windows()
+        .any(|[(_, earlier), (_, later)]| later < earlier || (is_late && later == earlier));
+    if is_repeating {
+        return 2.0 * to_s;
+    }
+
+    // The start of a run is not typical, so the rest has the speed of the later readings.
+    let mut earlier = readings[..=last / 2].iter();
+    let Some(&(from_s, from)) = earlier.rfind(|(_, at)| *at < to) else {
+        return f64::INFINITY;
+    };
+    let left = length.as_nanos().saturating_sub(to.as_nanos()) as f64;
+    to_s + (to_s - from_s) * left / (to - from).as_nanos() as f64
 }
 
 /// Returns about how long a run lasts.
@@ -214,5 +234,22 @@ impl Plan {
             }
         }
         Ok(Some(time))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_readings_in_which_the_time_advances_are_extrapolated() {
+        let seconds = |times: [u64; 4]| {
+            let readings = (0..).map(f64::from).zip(times.map(SimTime::from_secs));
+            extrapolate(&Vec::from_iter(readings), SimDuration::from_secs(100))
+        };
+        assert_eq!(seconds([0, 5, 15, 25]), 10.5);
+        assert_eq!(seconds([0, 80, 80, 80]), 6.0);
+        assert_eq!(seconds([0, 80, 10, 20]), 6.0);
+        assert_eq!(seconds([0, 25, 25, 25]), 12.0);
     }
 }

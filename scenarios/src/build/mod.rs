@@ -56,7 +56,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 pub(crate) use expect::{Origin, check_formula_names, run_condition};
 use isrlab_protocol::Profile;
-use isrlab_protocol::profile::Fix;
+use isrlab_protocol::profile::{Defect, Fix};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::event::PartitionIndex;
 use isrlab_sim::history::OUTAGE_THRESHOLD;
@@ -223,6 +223,9 @@ impl Blueprint {
         let settings = supported::settings_under(self, &profile);
         let (replication, cluster_settings) =
             settings::build(&settings, self.root.entry("settings"), &mut profile)?;
+        if cluster_settings.metadata_version.is_some() {
+            self.check_defects_of_level(&profile)?;
+        }
         let mut spec = ClusterSpec {
             replication,
             profile: profile.clone(),
@@ -290,6 +293,26 @@ impl Blueprint {
             }
         }
         Ok(adapted)
+    }
+
+    /// Refuses a bug in `defects` or `fixed` that the `metadata.version` of the `profile` decides the other way.
+    fn check_defects_of_level(&self, profile: &Profile) -> Result<(), Problem> {
+        let wanted = self.with_defects(profile).defects;
+        let mut all = Defect::ALL.into_iter();
+        let Some(bug) = all.find(|&bug| wanted.contains(bug) != profile.defects.contains(bug))
+        else {
+            return Ok(());
+        };
+        let key = if wanted.contains(bug) {
+            "defects"
+        } else {
+            "fixed"
+        };
+        let message = format!(
+            "cannot change {}, because metadata.version decides that",
+            bug.name()
+        );
+        self.root.refuse(key, message, "a higher metadata.version")
     }
 
     /// Applies the keys `defects` and `fixed` to a profile.

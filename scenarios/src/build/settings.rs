@@ -89,7 +89,7 @@ fn apply_metadata_version(
     let key = MetadataVersion::KEY;
     let Some(changed) = profile.with_metadata_version(level) else {
         let message = format!("is {level}, with which {} does not start", profile.name());
-        let accepted = "at most the version of the brokers; with Kafka 4, at least 3.3";
+        let accepted = "at most the version of the brokers; with Kafka 4, at least 3.3-IV3";
         return at.refuse(key, message, accepted);
     };
 

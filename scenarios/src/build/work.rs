@@ -91,9 +91,14 @@ fn cycles<'a>(blueprint: &'a Blueprint, spec: &'a ClusterSpec) -> Vec<Cycle<'a>>
     cycles.extend(of_readers(root, spec));
     cycles.extend(of_faults(root, spec));
 
-    // In a restart loop, each broker is killed and started once in this period.
+    // In a restart loop, each broker is killed or exits, and is started again, once in this period.
     let supervisor = spec.supervisor;
-    if let Some((alive, down)) = supervisor.liveness_timeout.zip(supervisor.restart_after) {
+    let startups = spec
+        .brokers
+        .iter()
+        .map(|broker| broker.startup_time.likely_max());
+    let alive = startups.chain(supervisor.liveness_timeout).min();
+    if let Some((alive, down)) = alive.zip(supervisor.restart_after) {
         let key = (root.entry("supervisor"), "restart.after");
         let steps = FAULT_STEPS * spec.brokers.len();
         let mut restarts = Cycle::timer(key, "restarts", alive + down, spec.duration, steps);

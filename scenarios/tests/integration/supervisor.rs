@@ -188,3 +188,11 @@ fn a_probe_needs_a_restart_and_a_loop_has_a_shortest_period() {
         assert!(error.to_string().contains(wanted), "{error}");
     }
 }
+
+#[test]
+fn a_lost_disk_does_not_start_a_broker_that_was_shut_down() {
+    let disk = "kind = 'disk-loss', at = '50s'";
+    let stopped = life(RESTARTS, &["kind = 'shutdown', at = '10s'", disk]);
+    assert!(stopped.times(Started).is_empty());
+    assert_eq!(life(RESTARTS, &[disk]).times(Started), [70]);
+}

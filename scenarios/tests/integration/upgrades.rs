@@ -77,6 +77,10 @@ fn a_level_that_kafka_refuses_is_an_error() {
         ),
         (text("3.10", 1, crash), "no level"),
         (
+            text("3.4", 1, crash) + "\nfixed = 'KAFKA-14139'",
+            "metadata.version decides",
+        ),
+        (
             text("3.9", 1, crash) + "\nsettings.eligible.leader.replicas.version = 1",
             "no eligible leader replicas",
         ),

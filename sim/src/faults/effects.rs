@@ -41,7 +41,7 @@ impl<W: World> Injector<W> {
                         && applied
                         && (had_process || how == Stop::DiskLoss)
                     {
-                        self.on_stopped(index, affected, how, restart_after);
+                        self.on_stopped(index, affected, how, restart_after, had_process);
                         stopped.push(affected);
                     }
                 }
@@ -98,12 +98,15 @@ impl<W: World> Injector<W> {
         stopped: BrokerIndex,
         how: Stop,
         restart_after: Option<SimDuration>,
+        had_process: bool,
     ) {
         let broker = self.spec().brokers[stopped].id;
         self.emit(Evidence::StoppedByFault { broker });
-        self.faults().never_restarted.remove(&stopped);
+        // The supervisor does not notice that a broker which was left down has lost its disk.
+        let was_left_down = self.faults().never_restarted.remove(&stopped) && !had_process;
+        let by_supervisor = self.spec().supervisor.restarts_after(how);
 
-        match (restart_after, self.spec().supervisor.restarts_after(how)) {
+        match (restart_after, by_supervisor.filter(|_| !was_left_down)) {
             (None, Some(wait)) => {
                 let end = self.now() + wait;
                 let fault = self.fault(index as usize);

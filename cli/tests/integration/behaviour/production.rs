@@ -69,3 +69,36 @@ fn a_sweep_finds_the_shortest_probe_that_ends_a_restart_loop() {
     let probe_ms = results["thresholds"][0]["value"].as_f64().unwrap();
     assert!((129_000.0..135_000.0).contains(&probe_ms), "{probe_ms}");
 }
+
+/// A probe of 2 s is shorter than each start, so no broker returns.
+#[test]
+fn searches_name_a_restart_loop_and_a_baseline_fails_on_it() {
+    let lab = lab();
+    lab.run_line("isrlab init").code(0);
+    let search = "mine.toml --set fuzz.kinds=crash --set fuzz.length.max=15s --set supervisor.restart.after=5s";
+    let looping = format!("{search} --set supervisor.liveness.timeout=2s");
+
+    lab.run_line(&format!("isrlab worst {search} --out base"))
+        .code(0);
+    let results = run(&lab, &format!("worst {looping} --baseline base"), 1);
+    assert_eq!(results["ranking"][0]["brokers_not_back"], 1.0);
+    assert!(
+        results["ranking"][0]["why"]
+            .to_string()
+            .contains("a restart loop")
+    );
+
+    let results = run(&lab, &format!("fuzz {looping} --seeds 4"), 3);
+    total(&results, "a broker was in a restart loop");
+}
+
+/// Its batches are refused and sent again shortly before their records expire.
+#[test]
+fn librdkafka_keeps_its_timeout_across_retries() {
+    let results = run(
+        &lab(),
+        "replay librdkafka-retries.toml --seeds 5 --require outcome-in-time",
+        0,
+    );
+    assert!(highest(&results, "produce_latency_max_ms") <= 6_000.0);
+}

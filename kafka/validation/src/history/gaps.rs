@@ -2,7 +2,7 @@
 //!
 //! A simulation sees when a leader appends each record, but real clients do not. So here a consumer *lacks* a record
 //! from its `send` until it reads it. A record that is never read stops counting when it fails, or when it is
-//! acknowledged if no final log has it. A gap ends with each read, and when the consumer lacks nothing for longer than
+//! acknowledged if the last leader lacks it. A gap ends with each read, and when the consumer lacks nothing for longer than
 //! `fetch.max.wait.ms`.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -20,7 +20,8 @@ pub(super) fn measure(consumers: &[ConsumerInfo], run: &Observations<'_>) -> Con
     let Range { start, end } = run.window;
     let events = |kind| run.clients.events(kind).filter(|event| event.time_ms < end);
 
-    let logs = run.final_logs.iter().flat_map(|logs| logs.values());
+    let partitions = run.final_logs.iter().zip(run.metadata);
+    let logs = partitions.filter_map(|(logs, metadata)| logs.get(&metadata.latest_leader().broker));
     let written: HashSet<Key> = logs
         .flat_map(|log| &log.records)
         .map(|&(_, key)| key)

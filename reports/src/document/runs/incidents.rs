@@ -110,6 +110,27 @@ pub(crate) fn broker_timeout(details: &Details) -> Option<String> {
     })
 }
 
+/// Says when the supervisor first killed a broker for each reason, and how often it did so again.
+pub(crate) fn supervisor_kills(run: &RunDetails) -> Vec<String> {
+    let events = run.log.broker_events().into_iter();
+    let kills = grouped(
+        events
+            .filter(|event| event.kind.is_kill())
+            .map(|event| (event.kind, event)),
+    );
+    let clauses = kills.into_iter().map(|(kind, kills)| {
+        let killer = match kind {
+            BrokerChangeKind::KilledByProbe => "the liveness probe",
+            _ => "the end of its grace period",
+        };
+        let (broker, at) = (kills[0].broker, human::moment(ms(kills[0].at_ns)));
+        let count = (kills.len() > 1).then(|| format!("the first of {} such kills", kills.len()));
+        let count = human::in_brackets("", count.into_iter());
+        format!("broker {broker} was killed by {killer} at {at}{count}")
+    });
+    clauses.collect()
+}
+
 /// Names the brokers that each fault with `broker = "random"` has picked in a run.
 pub(crate) fn random_brokers(run: &RunDetails) -> Vec<String> {
     let picks = run

@@ -225,6 +225,7 @@ fn events(results: &PlanResults, details: &Details) -> Section {
     let run = which_run(results, details);
     let clauses = chain!(
         details.clauses(incidents::random_brokers),
+        details.clauses(incidents::supervisor_kills),
         incidents::broker_timeout(details),
         incidents::rare_heartbeats(details),
         details.clauses(lag::stalls),

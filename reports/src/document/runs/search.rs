@@ -460,6 +460,15 @@ fn steps(saved: SavedExample<'_>) -> [Block; 2] {
 /// Says what the search did not try or judge, and how to read its counts.
 fn caveats(results: &PlanResults, search: &FuzzFindings, findings: &[Problem<'_>]) -> Vec<String> {
     let mut sentences = Vec::new();
+    let loops = results.about(Fact::RestartLoop).collect_vec();
+    if let Some(first) = loops.first() {
+        let runs = counted(loops.iter().map(|total| total.runs).sum::<u64>(), "run");
+        let example = &first.check.evidence;
+        sentences.push(format!(
+            "A broker was in a restart loop in {runs}. In one, {example}."
+        ));
+    }
+
     let skipped = search.classics.iter().filter(|classic| classic.runs == 0);
     let skipped = skipped.filter_map(|classic| Some((classic.gap.as_ref()?, &classic.name)));
     let mut untried = grouped(skipped.unique())

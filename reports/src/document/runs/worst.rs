@@ -179,6 +179,12 @@ fn table(results: &PlanResults, ranking: &Ranking) -> Block {
         }
     } else {
         for (index, column) in ranking.columns.iter().enumerate() {
+            // In most clusters every broker returns.
+            let mut readings = ranking.rows.iter().filter_map(|row| row[0].values[index]);
+            let is_rare = column.metric == MetricId::BrokersNotBack && column.limits.is_empty();
+            if is_rare && readings.all(|reading| reading.value == 0.0) {
+                continue;
+            }
             table.number(&ranking::title(column), |row| {
                 let reading = row[0].values[index];
                 let text =

@@ -9,9 +9,10 @@ use crate::faults::template::kept_expectations;
 use crate::{Plan, RunRecord, SubjectValue};
 
 /// The harms that rank a run after the user's limits, and that a baseline compares. The most serious comes first.
-pub(super) const HARMS: [MetricId; 4] = [
+pub(super) const HARMS: [MetricId; 5] = [
     MetricId::RecordsLost,
     MetricId::RecordsFailed,
+    MetricId::BrokersNotBack,
     MetricId::UnavailableMsMax,
     MetricId::ConsumerGapMsMax,
 ];
@@ -63,12 +64,12 @@ impl Column {
             }
         }
 
-        let [lost, failed, outage, gap] = HARMS;
+        let [lost, failed, not_back, outage, gap] = HARMS;
         let has_consumers = plan
             .corner_cells()
             .iter()
             .any(|cell| Component::Consumers.is_in(&cell.spec));
-        for metric in [outage, gap, failed, lost] {
+        for metric in [outage, gap, failed, lost, not_back] {
             if metric != gap || has_consumers {
                 Column::find_or_add(&mut columns, metric, None);
             }

@@ -10,7 +10,7 @@ use itertools::{Itertools, chain};
 use super::RunId;
 use super::column::{Column, HARMS, Reading};
 use crate::faults::FaultId;
-use crate::{Check, CheckId, CheckKind, Outcome, Plan, RunRecord};
+use crate::{Check, CheckId, CheckKind, Fact, Outcome, Plan, RunRecord};
 
 /// A failed check with its cause.
 pub type Failure = (CheckId, Option<Cause>);
@@ -49,6 +49,8 @@ pub struct RankedRun {
     pub excused: Vec<Cause>,
     /// Whether it has an unavoidable loss, and so tests no expectation or invariant.
     pub has_unavoidable_loss: bool,
+    /// Whether the supervisor killed a starting broker again and again.
+    pub has_restart_loop: bool,
     pub(crate) failures: Vec<Failure>,
     pub(super) lacks_simulation: bool,
     pub(super) has_shrunk: bool,
@@ -122,6 +124,7 @@ impl RankedRun {
             }),
             excused: excused.unique_by(|cause| cause.name()).collect(),
             has_unavoidable_loss: checks.clone().any(Check::is_unavoidable),
+            has_restart_loop: checks.clone().any(|check| check.is(Fact::RestartLoop)),
             failures: failed
                 .clone()
                 .map(|check| (check.id.clone(), check.cause))

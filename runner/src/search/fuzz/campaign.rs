@@ -815,6 +815,8 @@ fn for_search(checks: Vec<Check>, plan: &Plan, drawn: &Cell) -> Vec<Check> {
     let own_parts: HashSet<_> = plan.scenario.file().parts().collect();
     let void_of = |check: &Check| match &check.id {
         CheckId::Expectation(_) => has_allowed_violation.then_some(Void::AllowedViolation),
+        // It explains why a run cannot test the recovery.
+        CheckId::Fact(Fact::RestartLoop) => None,
         _ if check.kind.is_harm() || check.kind == CheckKind::Start => Some(Void::SearchedFaults),
         // The search counts these instead. The property `recovers` decides whether a run that was cut short fails.
         CheckId::Fault(_) | CheckId::Fact(Fact::LongEnough) => Some(Void::SearchedFaults),

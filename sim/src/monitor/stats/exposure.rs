@@ -517,7 +517,9 @@ impl Exposures {
         match *target {
             ActionTarget::Controller => true,
             ActionTarget::StoppedBroker(broker) => needs_process(broker),
-            ActionTarget::PausedBroker(broker) => is_running(broker) && needs_process(broker),
+            ActionTarget::PausedBroker(broker) => {
+                view.broker(broker).has_process() && needs_process(broker)
+            }
             ActionTarget::RunningBroker(broker) => is_running(broker) && has_replica(broker),
             ActionTarget::Partitions(ref partitions) => {
                 partitions.binary_search(&partition).is_ok()

@@ -139,12 +139,6 @@ impl Producer {
             settings.rules.delivery_timeout && now >= batch.created + settings.delivery_timeout;
         if is_expired && error.means_not_appended() && self.cut_expired_records(id, effects) {
             is_expired = false;
-            self.set_timer(
-                ProducerTimer::Expiry,
-                ANY_BROKER,
-                self.expires_at(id),
-                effects,
-            );
         }
         let batch = self.batches[id];
         let queue = &mut self.queues[batch.partition];
@@ -188,6 +182,15 @@ impl Producer {
 
         self.batches[id].may_be_stored |= !error.means_not_appended();
         self.requeue(id, effects);
+        // In flight, its records could outlive their timeout until the next scan.
+        if self.settings.rules.is_librdkafka {
+            self.set_timer(
+                ProducerTimer::Expiry,
+                ANY_BROKER,
+                self.expires_at(id).max(now),
+                effects,
+            );
+        }
 
         let has_leader_hint =
             settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
