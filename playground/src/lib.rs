@@ -783,9 +783,9 @@ mod tests {
 
     #[test]
     fn two_truncations_to_different_offsets_are_a_difference() {
-        let run = run("kafka-2143", &["kafka-0.8.2", "kafka-0.9.0"]);
+        let run = run("kafka-1211-power-loss", &["kafka-0.10.2", "kafka-0.11.0"]);
         let difference = run["differences"][0].as_str().unwrap();
-        let offsets = ["to offset 0;", "to offset 90."];
+        let offsets = ["to offset 2000;", "to offset 1850."];
         assert!(
             offsets.iter().all(|part| difference.contains(part)),
             "{difference}"

@@ -5,8 +5,8 @@
 
 use super::pattern::Matches;
 
-/// No window is narrower.
-const WIDTH_MIN: usize = 60;
+/// The widths of windows. A container runtime splits much longer lines, and marks their parts.
+const WIDTHS: std::ops::Range<usize> = 60..1_000;
 /// The number of letters by which the ends of two lines are compared.
 const ENDING_LETTERS: usize = 8;
 /// The starts of the names of Kafka's loggers, in its default layout.
@@ -26,7 +26,7 @@ pub(crate) struct WidestLines {
 
 impl WidestLines {
     pub(crate) fn add(&mut self, number: u64, line: &str) {
-        let is_closed = line.ends_with([')', '}']);
+        let is_closed = line.ends_with(')');
         if is_closed && !self.has_loggers {
             self.has_loggers = LOGGERS.iter().any(|logger| line.contains(logger));
         }
@@ -38,8 +38,10 @@ impl WidestLines {
             };
         }
 
-        let may_be_cut = line.len() == self.width && self.width >= WIDTH_MIN && !is_closed;
-        if !may_be_cut || self.has_other_ending || Matches::of(line).level.is_none() {
+        let may_be_cut = line.len() == self.width && WIDTHS.contains(&self.width) && !is_closed;
+        // A cut record of JSON is unreadable anyway.
+        let is_plain_log_line = || !line.contains("{\"") && Matches::of(line).level.is_some();
+        if !may_be_cut || self.has_other_ending || !is_plain_log_line() {
             return;
         }
         let letters = line.chars().rev().filter(|c| c.is_alphabetic());

@@ -215,10 +215,7 @@ fn a_value_has_only_the_mark_of_its_own_limit() {
 
     plan.plots = vec!["flapped".parse().unwrap()];
     let text = text(&plan);
-    assert_has(
-        &text,
-        &["result of all checks", "✗ 2 of 2 failed ✓ 2 passed"],
-    );
+    assert_has(&text, &["(flapped)", "✗ 0, 2 failed ✓ 1"]);
     assert!(!text.contains("✗ 100 %"), "{text}");
 }
 

@@ -224,7 +224,7 @@ fn a_model_check_is_repeated_without_its_files() {
         lab.write("eager.toml", "leaves = 'lag > 0'");
         lab.write(
             "own.toml",
-            "[[invariant]]\nname = 'own'\nholds = 'hw <= leo'",
+            "[[invariant]]\nname = 'own'\ncondition = 'hw <= leo'",
         );
         lab.run_line(&format!("isrlab check {command} --out first --force"))
             .code(1);

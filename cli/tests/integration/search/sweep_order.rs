@@ -14,7 +14,7 @@ fn lab() -> Lab {
 #[test]
 fn the_passing_combinations_come_first_and_the_largest_margin_leads() {
     let lab = lab();
-    let keys = "--vary broker.session.timeout.ms=12s,18s,4s --vary linger.ms=0,5 --vary acks=all";
+    let keys = "--vary broker.session.timeout.ms=12s,18s,4s --vary producer.app.linger.ms=0,5 --vary producer.app.acks=all";
     let line = format!("isrlab sweep mine.toml {keys} --seeds 1 --out o");
     let out = lab.run_line(&line).code(1).out;
 
@@ -27,7 +27,7 @@ fn the_passing_combinations_come_first_and_the_largest_margin_leads() {
 
 #[test]
 fn plot_adds_its_metric_to_those_of_the_expectations() {
-    let line = "isrlab sweep mine.toml --vary linger.ms=0,5 --seeds 1 --plot fetches --no-files";
+    let line = "isrlab sweep mine.toml --vary producer.app.linger.ms=0,5 --seeds 1 --plot fetches --no-files";
     let out = lab().run_line(line).code(0).out;
     let (header, _) = out.split_once('─').unwrap();
     assert!(

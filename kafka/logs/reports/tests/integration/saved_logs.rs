@@ -299,7 +299,7 @@ fn an_export_may_be_longer_than_a_record() {
 #[test]
 fn a_wrapped_event_is_named_with_its_cause() {
     let logs = read_bytes(clean().replace("to 4.", "t\no 4.").as_bytes());
-    assert_shows(&logs, &[":2. Long lines may have been wrapped"]);
+    assert_shows(&logs, &[":2. If lines were wrapped"]);
 }
 
 #[test]
