@@ -49,7 +49,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         "halt-not-explained",
         1,
         &[
-            "broker 3 halted at 43.15 s and stayed down (KAFKA-3410)",
+            "broker 3 halted at 43.15 s (KAFKA-3410)",
             "✗ a partition did not recover after the last fault (recovers)",
         ],
     ),

@@ -261,6 +261,7 @@ fn judged(plan: &Plan, record: RunRecord) -> RunRecord {
 
     let void_of = |check: &Check| match check.id {
         _ if check.kind.is_users() => has_unavoidable_loss.then_some(Void::UnavoidableLoss),
+        CheckId::Fact(Fact::RestartLoop) => None,
         // The table shows the harm. A fault may have no effect, as on a broker that has already stopped.
         _ if check.kind.is_harm() => Some(Void::SearchedFaults),
         CheckId::Fault(_) => Some(Void::SearchedFaults),

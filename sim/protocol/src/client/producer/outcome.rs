@@ -277,7 +277,9 @@ impl Producer {
         let queue = &mut self.queues[batch.partition];
         queue.retry_at = effects.now() + self.settings.backoff(batch.attempts.into());
         effects.retries();
-        if self.settings.enable_idempotence {
+        // librdkafka always keeps its queue in the order of the records (`rd_kafka_retry_msgq`).
+        let keeps_order = self.settings.enable_idempotence || self.settings.rules.is_librdkafka;
+        if keeps_order {
             queue.batches.insert_retry(&mut self.batches, id);
         } else {
             // As in Kafka, several failed batches are retried in reverse order.
