@@ -88,5 +88,5 @@ fn timestamps_go_back_as_often_as_records_are_reordered() {
     let file = "reordering.toml --set log.message.timestamp.type=CreateTime";
     let results = replay(&lab, file, 0);
     let counts = ["records_reordered", "timestamp_records_back"].map(|name| metric(&results, name));
-    assert_eq!(counts, [50.0; 2]);
+    assert_eq!(counts, [640.0; 2]);
 }
