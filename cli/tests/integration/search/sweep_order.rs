@@ -20,8 +20,8 @@ fn the_passing_combinations_come_first_and_the_largest_margin_leads() {
 
     let (_, rest) = out.split_once("Combinations that passed").expect(&out);
     let (passed, _) = rest.split_once("Combinations that did not").expect(&out);
-    let timeouts = passed.lines().filter_map(|line| line.split(' ').next());
-    let timeouts = timeouts.filter(|word| word.starts_with(|c: char| c.is_ascii_digit()));
+    let settings = passed.split("broker.session.timeout.ms=").skip(1);
+    let timeouts = settings.filter_map(|rest| rest.split(',').next());
     assert_eq!(timeouts.collect_vec(), ["4s", "4s", "12s", "12s"], "{out}");
 }
 

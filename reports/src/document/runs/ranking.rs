@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 
 use isrlab_runner::estimates::{Difference, INTERVAL_SEEDS_MIN};
-use isrlab_runner::{CellResult, CheckTotal, Effect, EffectKind, Statistic};
+use isrlab_runner::{CellResult, Effect, EffectKind, Statistic};
 use itertools::{Itertools, chain};
 
 use super::cells::CellMarks;
@@ -197,10 +197,10 @@ fn interaction(effect: &Effect) -> Option<String> {
     ))
 }
 
-/// Tabulates up to `rows_max` combinations that passed, with the worst value of each limit.
+/// Lists up to `lines_max` combinations that passed, with the worst value of each limit.
 ///
 /// The one whose closest limit is the furthest comes first. If that is a tie, the next limit decides.
-fn passes(grid: &Grid<'_>, marks: &CellMarks, rows_max: usize) -> Vec<Block> {
+fn passes(grid: &Grid<'_>, marks: &CellMarks, lines_max: usize) -> Vec<Block> {
     let results = grid.results;
     let plan = &results.plan;
     let of_cells = results
@@ -222,34 +222,21 @@ fn passes(grid: &Grid<'_>, marks: &CellMarks, rows_max: usize) -> Vec<Block> {
         return Vec::new();
     }
 
-    let omitted = passed.len().saturating_sub(rows_max);
-    let mut table = TableBuilder::new(
-        "Combinations that passed",
-        passed.into_iter().take(rows_max),
-    );
-    if plan.profiles.len() > 1 {
-        table.text("profile", |cell| cell.profile.clone());
-    }
-    for (position, axis) in plan.axes.iter().enumerate() {
-        table.text(axis.key(), |cell| {
-            let has_effect = plan.affects(axis, plan.profile(cell.cell));
-            let value = &axis.values()[grid.point(cell)[position]];
-            if has_effect { value.text() } else { "any" }
-        });
-    }
-    let worst_value = |total: &&CheckTotal| {
-        let measured = total.check.measurement.as_deref()?;
-        let value = wording::measured_value(measured);
-        Some(format!("{} = {value}", measured.quantity))
-    };
-    table.text("worst values", |cell| {
-        limits_of(cell).filter_map(worst_value).join(", ")
+    let omitted = passed.len().saturating_sub(lines_max);
+    let items = passed.into_iter().take(lines_max).map(|cell| {
+        let profile = (plan.profiles.len() > 1).then(|| cell.profile.clone());
+        let name = chain!(profile, plan.settings(cell.cell)).join(", ");
+        let mut values = limits_of(cell).map(|total| wording::observed(&total.check));
+        Item::new(
+            marks.mark(cell),
+            format!("{name}: {}", values.join("; ")),
+            Vec::new(),
+        )
     });
-    table.table.has_notes = true;
 
     let heading = Block::note("Combinations that passed, the largest margin first:");
     let note = (omitted > 0).then(|| format!("checks.csv has {} more.", count(omitted)));
-    chain!([heading, table.build()], note.map(Block::Note)).collect()
+    chain!([heading, Block::items(items)], note.map(Block::Note)).collect()
 }
 
 /// Lists the combinations that did not pass, in up to `lines_max` lines. A key that never changes a mark is left out.
