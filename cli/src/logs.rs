@@ -54,6 +54,7 @@ pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         )?;
 
         isrlab_log_reports::write_files(&logs, |name| folder.add(name))?;
+        isrlab_reports::table::declare_change_texts(&mut folder);
         folder.finish(code)?;
         output::note(&format!(
             "Wrote the CSV files and report.html to {}",

@@ -122,6 +122,8 @@ struct RunResponse {
     /// A step can also describe the events of this many milliseconds after its time.
     step_window_ms: f64,
     duration_ms: f64,
+    /// The seed of the runs. A number of JavaScript could not hold every seed.
+    seed: String,
     /// The verdict and the checks, as HTML.
     verdict: String,
     /// The tables of results, as HTML.
@@ -322,6 +324,7 @@ fn run_plan(
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
         story: about::steps(plan.scenario.file().about()),
         duration_ms: ms(first_run.spec.duration.as_nanos()),
+        seed: plan.seeds.first.to_string(),
         verdict: document.verdict_markup().into_string(),
         results: sections.map(Section::html).collect(),
         playbacks: playbacks.collect(),

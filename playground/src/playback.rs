@@ -13,7 +13,7 @@ use isrlab_reports::narrator::explain;
 use isrlab_reports::run_log::{Occurrence, PartitionHistory, RunDetails};
 use isrlab_reports::wait::label;
 use isrlab_runner::Plan;
-use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, Resource, Scope};
+use isrlab_sim::event::{BrokerChangeKind, Change, PartitionIndex, QuorumState, Resource, Scope};
 use isrlab_sim::spec::{ClusterSpec, FaultEffect, Impairment, Node};
 use isrlab_sim::wait::{Wait, WaitCause, WaitKind};
 use itertools::Itertools;
@@ -40,6 +40,11 @@ pub(crate) struct Playback {
     partitions: Vec<Partition>,
     producers: Vec<String>,
     consumers: Vec<String>,
+    /// The names of the producers and consumers in each rack.
+    clients_by_rack: BTreeMap<String, Vec<String>>,
+    voters: Vec<Voter>,
+    /// The name of the active voter from each time on, or with ZooKeeper that of the controller's broker.
+    controllers: Vec<(f64, Option<String>)>,
     /// Length of each interval of `traffic`.
     interval: f64,
     traffic: Vec<Traffic>,
@@ -51,6 +56,15 @@ pub(crate) struct Playback {
     /// The logs over time. Large clusters only keep those of the partitions with the most changes.
     frames: Frames,
     events: Vec<Event>,
+}
+
+/// A member of the controller quorum.
+#[derive(Serialize)]
+struct Voter {
+    /// The name in events, such as `broker 1` or `voter 2 in rack b`.
+    name: String,
+    /// The id of its broker, or else its rack, or else its number.
+    label: String,
 }
 
 /// A loss of acknowledged records.
@@ -197,6 +211,9 @@ impl Playback {
                 .map(|producer| producer.name.clone())
                 .collect(),
             consumers: spec.reader_names().cloned().collect(),
+            clients_by_rack: clients_by_rack(spec),
+            voters: voters(spec),
+            controllers: controllers(run),
             interval: ms(summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             fault_starts: run
@@ -214,6 +231,53 @@ impl Playback {
             frames: Frames::of_run(&run.log, &kept),
         }
     }
+}
+
+fn clients_by_rack(spec: &ClusterSpec) -> BTreeMap<String, Vec<String>> {
+    let producers = spec
+        .producers
+        .iter()
+        .map(|producer| (&producer.name, &producer.host));
+    let consumers = spec
+        .consumers
+        .iter()
+        .map(|consumer| (&consumer.name, &consumer.host));
+    let mut by_rack: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (name, host) in producers.chain(consumers) {
+        if let Some(rack) = &host.rack {
+            by_rack.entry(rack.clone()).or_default().push(name.clone());
+        }
+    }
+    by_rack
+}
+
+fn voters(spec: &ClusterSpec) -> Vec<Voter> {
+    let voters = spec
+        .quorum
+        .voters
+        .iter()
+        .zip(1..)
+        .map(|(voter, number)| Voter {
+            name: voter.node.to_string(),
+            label: match (&voter.node, &voter.rack) {
+                (Node::Broker(id), _) => id.to_string(),
+                (_, Some(rack)) => rack.clone(),
+                _ => format!("#{number}"),
+            },
+        });
+    voters.collect()
+}
+
+/// Returns the active controller from each time on; `None` while there is none.
+fn controllers(run: &RunDetails) -> Vec<(f64, Option<String>)> {
+    let steps = run.log.changes.iter().filter_map(|(at, change)| {
+        let Change::Controller { state, voter } = change else {
+            return None;
+        };
+        let active = (*state == QuorumState::Active).then(|| voter.clone());
+        Some((ms(at.as_nanos()), active))
+    });
+    steps.collect()
 }
 
 /// Returns the indexes of the [`PARTITIONS_MAX`] partitions with the most changes.

@@ -109,6 +109,7 @@ isrlab.ClusterState = (() => {
       this.linkStates = playback.link_states.filter(({ windows }) => windows.some(contains(time)));
       this.hasClients = playback.producers.length + playback.consumers.length > 0;
       this.isControllerDown = playback.controller_outages.some(contains(time));
+      this.activeController = this.isControllerDown ? null : valueAt(playback.controllers, time);
       const hosted = new Map(playback.brokers.map(({ id }) => [id, []]));
       for (const partition of this.partitions)
         for (const id of partition.brokers) hosted.get(id).push(partition);

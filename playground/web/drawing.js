@@ -206,7 +206,18 @@ isrlab.drawing = (() => {
     );
   }
 
-  function controller({ isControllerDown, isControllerCutOff, playback }, box) {
+  /** Names the voters with a star at the active one, or with ZooKeeper the controller's broker. */
+  function controllerNodes({ activeController, playback: { voters } }) {
+    if (voters.length === 0) return activeController && h("p", {}, `in ${activeController}`);
+    const voter = ({ name, label }) =>
+      name === activeController
+        ? h("b", { title: `${name} is active` }, ` ★${label}`)
+        : h("span", { title: name }, ` ${label}`);
+    return h("p", { class: "voters" }, span("optional", "voters"), ...voters.map(voter));
+  }
+
+  function controller(state, box) {
+    const { isControllerDown, isControllerCutOff, playback } = state;
     const failure = isControllerDown ? "✗ down" : isControllerCutOff && "✗ cut off";
     const tone = failure ? "bad" : "good";
     return h(
@@ -218,6 +229,7 @@ isrlab.drawing = (() => {
         ...target("controller"),
       },
       h("h3", {}, "Controller"),
+      controllerNodes(state),
       h(
         "p",
         { class: "foot" },
@@ -227,11 +239,19 @@ isrlab.drawing = (() => {
     );
   }
 
-  /** Returns a rack's label, and its tone: bad if all its brokers have failed. */
-  function rackLabel({ brokers }, name) {
+  /** Returns a rack's label with its clients, and its tone: bad if all its brokers have failed. */
+  function rackLabel({ brokers, playback }, name) {
     const isDown = brokers.every(({ rack, tone }) => rack !== name || tone === "bad");
     const text = `${isDown ? "✗ " : ""}${name.length > RACK_LENGTH_MAX ? "" : "rack "}${name}`;
-    return [breakButton(text, `Break rack ${name}`, target("rack", name)), isDown ? "bad" : ""];
+    const clients = Object.hasOwn(playback.clients_by_rack, name) && playback.clients_by_rack[name];
+    const names = clients && `${clients.length > 1 ? "clients" : "client"} ${abbreviate(clients)}`;
+    const label = h(
+      "header",
+      {},
+      breakButton(text, `Break rack ${name}`, target("rack", name)),
+      names && h("span", { title: names }, names),
+    );
+    return [label, isDown ? "bad" : ""];
   }
 
   function rack(state, box) {

@@ -246,6 +246,8 @@
     showSetting();
     $("title").textContent = response.title;
     $("verdict").innerHTML = $("full-verdict").innerHTML = response.verdict;
+    for (const headline of document.querySelectorAll(".verdict .headline"))
+      headline.prepend(`Seed ${response.seed}: `);
     $("verdict").title = "Show all checks";
     $("time").max = duration_ms;
     render("difference", controls.differences(response.differences));
@@ -332,6 +334,7 @@
     );
     for (const side of ["left", "right"])
       $("track").style.setProperty(`--plot-${side}`, figures.percent(slider[side]));
+    $("track").style.setProperty("--legend-lines", slider.legend_lines);
     // These margins decide which labels fit into their bars.
     showFaultBars();
   }

@@ -1,10 +1,12 @@
 //! The results of `sweep --find` in words, for its table, its figures and its JSON.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use isrlab_runner::threshold::{Answer, Direction, Threshold};
 use isrlab_runner::{Find, PlanResults};
-use isrlab_scenarios::{Axis, ColumnUnit};
+use isrlab_scenarios::{Axis, ColumnUnit, RunCondition};
+use itertools::Itertools;
 use serde_json::{Value, json};
 
 use crate::human;
@@ -84,6 +86,17 @@ impl<'a> Thresholds<'a> {
             Some(condition) => format!("have {}", condition.text()),
             None => "fail".to_owned(),
         }
+    }
+
+    /// Like [`Self::predicate`], with the labels of the metrics, as in `have ISR removals > 0`.
+    pub(crate) fn predicate_in_words(self) -> String {
+        let metrics = self.find.condition.iter().flat_map(RunCondition::metrics);
+        // A longer name can contain a shorter one.
+        let metrics = metrics.sorted_by_key(|metric| Reverse(metric.name.len()));
+        let predicate = self.predicate().replace("&&", "and").replace("||", "or");
+        metrics.fold(predicate, |text, metric| {
+            text.replace(metric.name, metric.label)
+        })
     }
 
     /// States an answer in a few words, such as `252/s (246 to 257)`.

@@ -65,12 +65,6 @@ _FILE_OPTIONS = {"rule": ".toml", "invariants": ".toml", "properties": ".propert
 _SCENARIO_FILE = "scenario.toml"
 """The name of the temporary file for a scenario that is a text or a dictionary."""
 
-_NAME_COLUMN = re.compile(
-    r"(?!rule\.)(.*\.)?(scenario|profile|baseline|name|topic|producer|actor|formula|fault|property"
-    r"|mirror|share-group|source|target|rack|file)|(other_)?(from|to)|(old|new)_(isr|elr)"
-)
-"""Matches the columns and varied keys with names or lists of brokers. They may look like numbers."""
-
 _FORMULA_GUARD = r"^'(?=['\s]*[-+=@])"
 """Matches the apostrophe that keeps a spreadsheet from evaluating a text."""
 
@@ -177,22 +171,26 @@ class Result:
     @property
     def tables(self) -> list[str]:
         """The names that `table` accepts."""
-        return sorted(file.stem for file in self._folder.glob("*.csv"))
+        return sorted(Path(file).stem for file in self._text_columns())
+
+    def _text_columns(self) -> dict[str, list[str]]:
+        """Returns the columns of each CSV file whose values are texts."""
+        manifest = self._folder / "manifest.json"
+        return json.loads(manifest.read_bytes()).get("text_columns", {}) if manifest.exists() else {}
 
     def table(self, name: str) -> Any:
         """Reads a table as a pandas data frame. Its file is `folder / f"{name}.csv"`.
 
-        Names are texts, even `007` or `NA`. Only an empty cell is a missing value.
+        Names and lists are texts, even `007` or `NA`. Only an empty cell is a missing value.
         """
         import pandas
 
         file = self._folder / f"{name}.csv"
-        if not file.exists():
+        if name not in self.tables:
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
-        names = filter(_NAME_COLUMN.fullmatch, pandas.read_csv(file, nrows=0))
         frame = pandas.read_csv(
             file,
-            dtype=dict.fromkeys(names, str),
+            dtype=dict.fromkeys(self._text_columns()[file.name], str),
             keep_default_na=False,
             na_values=[""],
             low_memory=False,

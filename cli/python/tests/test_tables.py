@@ -98,6 +98,17 @@ class Names(unittest.TestCase):
         changes = isrlab.replay(scenario).table("isr_changes")
         self.assertEqual((changes["old_isr"][0], changes["new_isr"][0]), ("1;2", "2"))
 
+    def test_a_list_of_one_broker_is_text_and_numbers_are_numbers(self):
+        scenario = self.scenario("orders")
+        scenario["topic"][0] = {"name": "orders", "replicas": [1, 2]}
+        scenario["fault"] = [
+            {"name": "7", "kind": "reassignment", "topic": "orders", "add": 3, "at": "1s"}
+        ]
+        events = isrlab.replay(scenario).table("events")
+        self.assertEqual(list(events["added"].dropna()), ["3"])
+        self.assertEqual(set(events["fault"].dropna()), {"7"})
+        self.assertEqual((events["time_ms"].dtype, events["leo"].dtype), (float, float))
+
     def test_varied_names_stay_text_and_other_values_keep_their_types(self):
         for names in [["007", "1e3"], ["true", "false"]]:
             scenario = {

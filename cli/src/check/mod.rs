@@ -17,7 +17,7 @@ pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_model_reports::{CheckView, Detail, counterexample_text, document, page, results_csv};
+use isrlab_model_reports::{CheckView, Detail, counterexample_text, document, page, write_results};
 use isrlab_models::check::{ModelCell, ModelCheckResults, SearchProgress};
 use isrlab_models::{CheckError, ModelRequest};
 use isrlab_reports::document::play_command;
@@ -207,7 +207,7 @@ fn write_folder(
     checks: &[CheckTotal],
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
-    folder.write("results.csv", &results_csv(results))?;
+    write_results(folder, results)?;
     let files = counterexample_files(results, named, view);
     for (name, content) in &files {
         folder.write(name, content)?;

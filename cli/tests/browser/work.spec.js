@@ -617,3 +617,71 @@ test("a broken draft loses neither the text that ran, nor keeps its error", asyn
   await page.locator("#scenario").selectOption(await earlier.first().getAttribute("value"));
   await expect(bars(page)).toHaveText(["kill-broker-1"]);
 });
+
+const ZONES = `title = "A zone is lost"
+duration = "40s"
+seed = 7
+brokers = 3
+racks = ["a", "b", "c"]
+controller.voters = ["rack a", "rack b", "rack c"]
+controller.active = "rack a"
+topic = [{ name = "orders", replication.factor = 3 }]
+producer = [{ name = "app", rate = "5/s", client.rack = "b" }]
+fault = [{ name = "zone", kind = "partition", from = "rack a", at = "10s", for = "25s" }]
+`;
+
+test.describe(() => {
+  test.use({ files: { "zones.toml": ZONES }, playOptions: "zones.toml" });
+
+  test("the drawing has the voters, the clients' racks and the seed", async ({
+    serverUrl,
+    open,
+  }) => {
+    const page = await open(serverUrl);
+    await expect(page.locator("#verdict .headline")).toContainText("Seed 7: ");
+    await expect(page.locator(".rack header")).toHaveText([/a$/, /bclient app$/, /c$/]);
+
+    const voters = page.locator(".voters");
+    await seek(page, 5);
+    await expect(voters).toHaveText("voters ★a b c");
+    await seek(page, 10.5);
+    await expect(voters).toHaveText("voters a b c");
+    await seek(page, 30);
+    const election = page.locator("#events li", { hasText: /rack [bc].* active controller/ });
+    const [, rack] = (await election.first().textContent()).match(/rack (.)/);
+    await expect(voters.locator("b")).toHaveText(` ★${rack}`);
+  });
+
+  test("legends and reasons can be read on a dark phone", async ({ serverUrl, open }) => {
+    const page = await open(serverUrl, PHONE_DARK);
+    await showTab(page, "Tables");
+    const reason = page.locator("#results td", { hasText: "fault zone" }).first();
+    expect((await reason.boundingBox()).width).toBeGreaterThan(200);
+
+    for (const image of [page.locator("#slider img"), page.locator("#overview img")]) {
+      const svg = decodeURIComponent((await image.getAttribute("src")).replace(/^.*?,/, ""));
+      const cutOff = await page.evaluate((markup) => {
+        const box = document.body.appendChild(document.createElement("div"));
+        box.innerHTML = markup;
+        const { right } = box.querySelector("svg").getBoundingClientRect();
+        const texts = [...box.querySelectorAll("text")];
+        const outside = texts.filter((text) => text.getBoundingClientRect().right > right + 1);
+        box.remove();
+        return outside.map((text) => text.textContent);
+      }, svg);
+      expect(cutOff).toEqual([]);
+    }
+
+    // The page inverts the figure, so a pale line would become almost black.
+    const lightness = await page.locator("#overview img").evaluate((image) => {
+      const svg = decodeURIComponent(image.src);
+      const [, colour] = svg.match(/stroke="(#\w+)"[^<]*<text[^>]*>maximum wait/);
+      const canvas = document.createElement("canvas").getContext("2d");
+      Object.assign(canvas, { filter: getComputedStyle(image).filter, fillStyle: colour });
+      canvas.fillRect(0, 0, 1, 1);
+      const [red, green, blue] = canvas.getImageData(0, 0, 1, 1).data;
+      return 0.3 * red + 0.59 * green + 0.11 * blue;
+    });
+    expect(lightness).toBeGreaterThan(80);
+  });
+});

@@ -1,4 +1,7 @@
 //! Files with the `KAFKA_*` variables of a container, and the settings that its image makes of them.
+//!
+//! The prefix of the id, the roles and `controller.listener.names` decides on the image. A variable is unused if that
+//! image ignores it, or if the files have both prefixes and leave the image in doubt.
 
 use std::collections::BTreeMap;
 use std::iter::zip;

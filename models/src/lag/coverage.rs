@@ -4,6 +4,8 @@
 //! tested a simpler formula. A part is *never tested* if such a simplification is right for all inputs in the
 //! searches, but wrong for other possible inputs. `max(end_offset - lro - 1, 0)` is tested, because its
 //! simplification is right for all of them.
+//!
+//! A search that excuses a wrong lag counts only where the formula is never further off than the recommended one.
 
 use isrlab_protocol::expression::{Expression, Operator};
 use isrlab_protocol::formula::{LagInput, LagInputs, OwnFormula, ReaderKind};

@@ -1,7 +1,4 @@
-//! The pages in `docs` show the results of checks. Above each such block a comment says which:
-//!
-//! - `<!-- check replication: table -->`
-//! - `<!-- check replication --profile kip-101: strong-isr -->`, the counterexample to a property
+//! The page on log truncation shows the results of a check, below a comment such as `<!-- check replication: table -->`.
 
 use isrlab_models::check::ModelCheckResults;
 use itertools::Itertools;
@@ -19,42 +16,11 @@ fn assert_up_to_date(page: &str) {
         let (directive, rest) = part.split_once(" -->\n```").expect("a block follows");
         let (language, rest) = rest.split_once('\n').expect("a block has lines");
         let (_, rest) = rest.split_once("\n```").expect("the block ends");
-        let (line, block_kind) = directive
-            .rsplit_once(": ")
-            .expect("a command and what of it");
-        let printed = printed(line, block_kind);
+        let line = directive.strip_suffix(": table").expect("a command");
+        let printed = table(&results(line));
         updated += &format!("<!-- check {directive} -->\n```{language}\n{printed}\n```{rest}");
     }
     assert_data_eq!(updated, Data::read_from(path.as_ref(), None).raw());
-}
-
-fn printed(line: &str, block_kind: &str) -> String {
-    let results = results(line);
-    if block_kind == "table" {
-        return table(&results);
-    }
-    let cell = results
-        .matrix
-        .iter()
-        .find(|cell| cell.property == block_kind)
-        .expect("a property");
-    let trace = results.trace(cell).expect("violated");
-    let title = format!("{}: {block_kind}", cell.model);
-    let steps = trace
-        .steps
-        .iter()
-        .skip(1)
-        .map(|step| format!("{:>2}. {}", step.number, step.action));
-    let end = trace
-        .conclusion
-        .iter()
-        .map(|sentence| format!("    {sentence}"));
-    [title]
-        .into_iter()
-        .chain(steps)
-        .chain(end)
-        .collect::<Vec<_>>()
-        .join("\n")
 }
 
 /// Returns the results at one bound, with a row for each property and a column for each profile.
@@ -105,9 +71,4 @@ fn table(results: &ModelCheckResults) -> String {
 #[ignore = "a large search: .ci/full searches"]
 fn replication() {
     assert_up_to_date("replication.md");
-}
-
-#[test]
-fn timestamps() {
-    assert_up_to_date("timestamps.md");
 }

@@ -17,7 +17,7 @@ use isrlab_reports::grouped;
 use isrlab_reports::human::{capitalized, count, counted, listed, plural};
 use isrlab_reports::table::csv_writer;
 use isrlab_runner::folder::Folder;
-use isrlab_runner::{CheckTotal, Outcome, VERSION};
+use isrlab_runner::{CheckTotal, Outcome, RunError, VERSION};
 use isrlab_scenarios::printable::text_field;
 use itertools::{Itertools, chain};
 use maud::{Render, html};
@@ -163,8 +163,12 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
     document.page()
 }
 
-/// Returns `results.csv`, with one row for each property of each model.
-pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
+/// Writes `results.csv`, with one row for each property of each model.
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn write_results(folder: &mut Folder, results: &ModelCheckResults) -> Result<(), RunError> {
+    folder.declare_texts("results.csv", ["profile", "condition", "model", "property"]);
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states,depth\r\n";
     let mut writer = csv_writer(Vec::from(header));
@@ -190,7 +194,8 @@ pub fn results_csv(results: &ModelCheckResults) -> Vec<u8> {
             .serialize(row)
             .expect("all rows have the same fields");
     }
-    writer.into_inner().expect("writing to a Vec cannot fail")
+    let content = writer.into_inner().expect("writing to a Vec cannot fail");
+    folder.write("results.csv", &content)
 }
 
 /// Describes a result in a few words, such as `violated after 7 steps`.

@@ -82,6 +82,8 @@ pub struct Drawing {
     right: f64,
     /// The values at the ends of the x axis.
     range: Extent,
+    /// The number of lines that the legend above the panels takes.
+    legend_lines: usize,
 }
 
 /// Returns the colour of a heat map for a fraction from 0 to 1.
@@ -145,6 +147,7 @@ impl Figure {
             right: sheet.margin_right / panel_width,
             range: sheet.x_range,
             plots: sheet.plots,
+            legend_lines: sheet.legend_lines,
         }
     }
 
@@ -243,6 +246,7 @@ struct Sheet<'a> {
     has_envelope: bool,
     /// See [`Drawing::plots`].
     plots: Vec<[f64; 4]>,
+    legend_lines: usize,
 }
 
 impl<'a> Sheet<'a> {
@@ -261,6 +265,7 @@ impl<'a> Sheet<'a> {
             cursor_y: 0.0,
             has_envelope: false,
             plots: Vec::new(),
+            legend_lines: 0,
         }
     }
 
@@ -584,11 +589,11 @@ impl Sheet<'_> {
         // The x of the next entry on the current line; `None` before the first line.
         let mut next_x: Option<f64> = None;
         for series in series.unique_by(|series| &series.name) {
-            let width = SYMBOL_WIDTH + text_width(&series.name) + 4.0;
+            let width = SYMBOL_WIDTH + WIDE_FONT * text_width(&series.name) + 4.0;
             let at = match next_x {
-                // A compact figure without a title has room for only one line of entries.
-                Some(x) if x + width < self.width || self.figure.is_strip() => x,
+                Some(x) if x + width < self.width => x,
                 _ => {
+                    self.legend_lines += 1;
                     self.cursor_y += LINE_HEIGHT + 3.0;
                     PADDING / 2.0
                 }

@@ -109,7 +109,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> FigureRow {
 
     let offered = runs.first().map(|(run, _)| {
         let points = rates(run, averaged, |interval| interval.offered);
-        Series::line("offered", ("#c3b5ee", ""), points).wide()
+        Series::line("offered", ("#b09ce8", ""), points).wide()
     });
     let offered_row = FigureRow::new(THROUGHPUT, Scale::Count, offered);
     let offered_peak = offered_row.peak();
@@ -142,7 +142,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> FigureRow {
 /// Builds the row with the longest and the mean wait of the records of each interval.
 fn waits(run: &RunDetails) -> FigureRow {
     let mut waits = vec![
-        line(run, "maximum wait", ("#ecdf7a", ""), |interval| {
+        line(run, "maximum wait", ("#c4ad28", ""), |interval| {
             let has_waits = interval.wait_mean().is_some();
             has_waits.then(|| ms(interval.wait_max.as_nanos()))
         })

@@ -175,7 +175,10 @@ fn curve(thresholds: Thresholds<'_>) -> Option<Figure> {
     );
     Some(Figure {
         name: "thresholds".to_owned(),
-        title: format!("where half of the seeds {}", thresholds.predicate()),
+        title: format!(
+            "where half of the seeds {}",
+            thresholds.predicate_in_words()
+        ),
         legend_title: "profile".to_owned(),
         columns: 2,
         caption: caption.collect(),
@@ -324,7 +327,10 @@ fn runs(thresholds: Thresholds<'_>) -> Option<Figure> {
     let few_runs = "Each point has the runs at one value. The share of a few runs is mostly chance near a threshold.";
     Some(Figure {
         name: "threshold-runs".to_owned(),
-        title: format!("the share of the seeds that {}", thresholds.predicate()),
+        title: format!(
+            "the share of the seeds that {}",
+            thresholds.predicate_in_words()
+        ),
         x: Scale::Named(ticks.collect()),
         x_title: x.title(&searched_label(thresholds)),
         x_range: (-MARGIN, 1.0 + MARGIN),

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use isrlab_runner::RunError;
+use isrlab_runner::folder::Folder;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
@@ -41,6 +42,17 @@ impl Rows for ChangeRows<'_> {
     }
 }
 
+fn tables() -> [TableDefinition; 2] {
+    [TableDefinition::of::<IsrRow<'_>>(), EventRow::table()]
+}
+
+/// Lists the columns of texts that [`write_changes`] writes in the manifest.
+pub fn declare_change_texts(folder: &mut Folder) {
+    for table in tables() {
+        table.declare_texts(folder, &[]);
+    }
+}
+
 /// Writes `isr_changes.csv` and `events.csv`. `identity` has the fields `scenario`, `profile` and `seed` of each row, and
 /// `path_of` gets the name of each file.
 ///
@@ -55,7 +67,7 @@ pub fn write_changes<'a>(
         identity,
         files: Vec::new(),
     };
-    for table in [TableDefinition::of::<IsrRow<'_>>(), EventRow::table()] {
+    for table in tables() {
         let mut file = CsvFile::create(path_of(&format!("{}.csv", table.name))?)?;
         file.push(table.header(&identity_columns(None, RowScope::Run)))?;
         rows.files.push((table.name, file));

@@ -17,6 +17,8 @@ use crate::human::{counted, listed};
 const QUOTED_CHARS_MAX: usize = 60;
 /// More columns than this are counted, not named.
 const NAMED_MAX: usize = 3;
+/// The column of the tables that have rows for each metric, such as `cells.csv`.
+const METRIC: &[u8] = b"metric";
 
 /// How closely a table was repeated, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -126,7 +128,7 @@ fn reader(path: &Path) -> Result<Option<Reader<File>>, RunError> {
 
 /// The values of two tables, with their columns matched by name.
 enum Values {
-    /// All stored values were repeated. Only the repetition has the `added` columns.
+    /// All stored values were repeated. Only the repetition has the `added` columns, or rows for those metrics.
     Equal { added: Vec<String> },
     /// The first difference, as a clause.
     Differ(String),
@@ -139,6 +141,20 @@ fn is_same(column: &[u8], stored: Option<&[u8]>, again: Option<&[u8]>) -> bool {
         bytes.filter(|byte| !br#"'"\"#.contains(byte)).collect_vec()
     };
     stored == again || (column == b"command" && stored.map(unquoted) == again.map(unquoted))
+}
+
+/// Returns the values of the column `metric`; `None` if the table lacks it. The reader then returns to the first row.
+fn metrics(table: &mut Reader<File>) -> Result<Option<BTreeSet<Vec<u8>>>, csv::Error> {
+    let Some(index) = table.byte_headers()?.iter().position(|name| name == METRIC) else {
+        return Ok(None);
+    };
+    let first_row = table.position().clone();
+    let rows = table.byte_records();
+    let metrics = rows
+        .map_ok(|row| row.get(index).unwrap_or_default().to_vec())
+        .try_collect()?;
+    table.seek(first_row)?;
+    Ok(Some(metrics))
 }
 
 fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, csv::Error> {
@@ -161,6 +177,23 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
         positions.push(unmatched.remove(index).0);
     }
 
+    // A later version has rows for its new metrics between the stored ones.
+    let stored_metrics = metrics(&mut stored)?;
+    let metric_position = new_columns.iter().position(|name| name == METRIC);
+    let mut added_metrics = BTreeSet::new();
+    let mut read_again = |row: &mut ByteRecord| -> Result<bool, csv::Error> {
+        while again.read_byte_record(row)? {
+            let metric = metric_position.and_then(|position| row.get(position));
+            match stored_metrics.as_ref().zip(metric) {
+                Some((known, metric)) if !known.contains(metric) => {
+                    added_metrics.insert(metric.to_vec())
+                }
+                _ => return Ok(true),
+            };
+        }
+        Ok(false)
+    };
+
     let name = |index: usize| String::from_utf8_lossy(&columns[index]).into_owned();
     let mut first = None;
     let mut differing = BTreeSet::new();
@@ -170,7 +203,7 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
     for number in 2_u64.. {
         let misfit = match (
             stored.read_byte_record(&mut row)?,
-            again.read_byte_record(&mut new_row)?,
+            read_again(&mut new_row)?,
         ) {
             (false, false) => break,
             (true, false) => format!("has a row {number}, but the repetition ends before it"),
@@ -212,9 +245,9 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
         }));
     }
 
-    let added = unmatched
-        .iter()
-        .map(|(_, name)| String::from_utf8_lossy(name).into_owned());
+    let added_columns = unmatched.iter().map(|(_, name)| *name);
+    let added = chain!(added_columns, added_metrics.iter().map(Vec::as_slice));
+    let added = added.map(|name| String::from_utf8_lossy(name).into_owned());
     Ok(Values::Equal {
         added: added.collect(),
     })

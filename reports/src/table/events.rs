@@ -35,14 +35,15 @@ pub(crate) struct EventRow<'a> {
 }
 
 /// The fields of all events, except those that [`EventRow`] has.
-static FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| {
-    let names = kinds()
-        .into_iter()
-        .flat_map(|kind| kind.columns)
-        .map(|column| column.name);
-    names
-        .filter(|name| name != "partition" && name != "kind")
-        .unique()
+static FIELDS: LazyLock<Vec<ColumnDefinition>> = LazyLock::new(|| {
+    let columns = kinds().into_iter().flat_map(|kind| kind.columns);
+    columns
+        .filter(|column| column.name != "partition" && column.name != "kind")
+        .unique_by(|column| column.name.clone())
+        .map(|column| ColumnDefinition {
+            doc: String::new(),
+            ..column
+        })
         .collect()
 });
 
@@ -82,9 +83,7 @@ impl<'a> EventRow<'a> {
     /// Returns the definition of `events.csv`, with the fields of all events.
     pub(crate) fn table() -> TableDefinition {
         let mut table = TableDefinition::of::<Self>();
-        table
-            .columns
-            .extend(FIELDS.iter().map(|name| ColumnDefinition::new(name, "")));
+        table.columns.extend_from_slice(&FIELDS);
         table
     }
 
@@ -109,7 +108,7 @@ impl<'a> EventRow<'a> {
 fn values(fields: &Value) -> Vec<String> {
     let mut values = vec![String::new(); FIELDS.len()];
     let mut set = |name: &str, value| {
-        if let Some(index) = FIELDS.iter().position(|field| field == name) {
+        if let Some(index) = FIELDS.iter().position(|field| field.name == name) {
             values[index] = value;
         }
     };
@@ -161,7 +160,7 @@ mod tests {
         let fields = serde_json::json!({ "old_leo": 10, "new_leo": 7 });
         let column = super::FIELDS
             .iter()
-            .position(|field| field == "records")
+            .position(|field| field.name == "records")
             .unwrap();
         assert_eq!(super::values(&fields)[column], "3");
     }

@@ -61,6 +61,7 @@ impl CsvFile {
         scope: RowScope,
     ) -> Result<Self, RunError> {
         let mut file = CsvFile::create(folder.add(&format!("{}.csv", table.name))?)?;
+        table.declare_texts(folder, identity.axes.unwrap_or_default());
         file.push(table.header(&identity_columns(identity.axes, scope)))?;
         Ok(file)
     }

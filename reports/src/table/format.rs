@@ -6,7 +6,10 @@
 use std::fmt::{self, Display};
 use std::io::Write;
 
+use isrlab_runner::folder::Folder;
+use isrlab_scenarios::Axis;
 pub(crate) use isrlab_scenarios::printable::text_field;
+use itertools::chain;
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::{Serialize, Serializer};
@@ -17,17 +20,22 @@ const BUFFER_BYTES: usize = 32 * 1024;
 const NANOS_PER_MS: u64 = 1_000_000;
 
 /// The definition of one column.
+#[derive(Clone)]
 pub(crate) struct ColumnDefinition {
     pub name: String,
     /// The description on the reference page; may be empty.
     pub doc: String,
+    /// Whether its values are texts or lists, even if one looks like a number.
+    pub is_text: bool,
 }
 
 impl ColumnDefinition {
+    /// Defines a column of numbers.
     pub(crate) fn new(name: impl Into<String>, doc: impl Into<String>) -> Self {
         ColumnDefinition {
             name: name.into(),
             doc: doc.into(),
+            is_text: false,
         }
     }
 }
@@ -57,6 +65,18 @@ impl TableDefinition {
         let own = self.columns.iter().map(|column| column.name.as_str());
         identity.iter().copied().chain(own).collect()
     }
+
+    /// Lists the table's columns of texts in the manifest. `axes` are the varied keys among its leading columns.
+    pub(crate) fn declare_texts(&self, folder: &mut Folder, axes: &[Axis]) {
+        let keys = axes.iter().filter(|axis| axis.has_texts());
+        let own = self.columns.iter().filter(|column| column.is_text);
+        let names = chain!(
+            ["scenario", "profile"],
+            keys.map(Axis::column),
+            own.map(|column| column.name.as_str())
+        );
+        folder.declare_texts(&format!("{}.csv", self.name), names);
+    }
 }
 
 /// Returns the JSON Schema of a serialised `T`, with nested types written out in place.
@@ -78,11 +98,20 @@ pub(crate) fn doc(schema: &Value) -> String {
         .replace('\n', " ")
 }
 
+/// Whether the values of a schema are neither numbers nor booleans. The `type` of an optional field is a list.
+fn is_text(field: &Value) -> bool {
+    let kind = field["type"].get(0).unwrap_or(&field["type"]);
+    !matches!(kind.as_str(), Some("integer" | "number" | "boolean"))
+}
+
 /// Returns the fields of a struct in the order of their declaration. Those that may be skipped come last.
 pub(crate) fn columns(schema: &Value) -> Vec<ColumnDefinition> {
     let fields = schema["properties"].as_object().into_iter().flatten();
     let mut columns: Vec<_> = fields
-        .map(|(name, field)| ColumnDefinition::new(name, doc(field)))
+        .map(|(name, field)| ColumnDefinition {
+            is_text: is_text(field),
+            ..ColumnDefinition::new(name, doc(field))
+        })
         .collect();
 
     // The list `required` has the order of the declaration. A field that it lacks gets the position after its end.

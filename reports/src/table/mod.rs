@@ -18,7 +18,7 @@ mod thresholds;
 mod waits;
 mod worst;
 
-pub use changes::{SerialisedChange, write_changes};
+pub use changes::{SerialisedChange, declare_change_texts, write_changes};
 pub use files::{EventFiles, RunTables, write_checks, write_differences, write_effects, write_map};
 pub use format::writer as csv_writer;
 pub use plan::Identity;

@@ -36,7 +36,7 @@ The name ends with the unit (`_ms`, `_bytes` or `_per_s`) unless the key has it:
 A rule's parameter is empty under a profile without that rule, except in `differences.csv`.
 The column `cell` numbers the combinations of a profile and those values.
 
-`manifest.json` lists the files of a folder. It also has the `command` that repeats them, the `exit_code`, and the `seeds` that ran.
+`manifest.json` lists the files of a folder. It also has the `command` that repeats them, the `exit_code`, the `seeds` that ran, and the `text_columns` of each table.
 `plan.json` has the inputs for [repeating it](../guides/replay.md#repeat-a-result). Of the files of `--properties`, it has only the simulated values and the names of unused settings.
 
 ## Existing files

@@ -17,12 +17,15 @@ use crate::threshold::{Thresholds, estimate, result_name};
 pub(super) struct ThresholdRow<'a> {
     /// The value at which half of the seeds meet the condition; empty unless `result` is `rising` or `falling`.
     #[serde(rename = "KEY")]
+    #[schemars(with = "Option<f64>")]
     value: Option<&'a str>,
     /// Its 95 % interval.
     #[serde(rename = "KEY_low")]
+    #[schemars(with = "Option<f64>")]
     low: Option<&'a str>,
     /// Its 95 % interval.
     #[serde(rename = "KEY_high")]
+    #[schemars(with = "Option<f64>")]
     high: Option<&'a str>,
     /// `rising` if most seeds meet the condition above the value, and `falling` if they do below it. Otherwise `never`
     /// or `always` (fewer or more than half at every value), `several`, `unclear` or `interrupted`.
@@ -31,6 +34,7 @@ pub(super) struct ThresholdRow<'a> {
     runs: u32,
     /// Without `--where`: the nearest value at which 50 new seeds passed.
     #[serde(rename = "KEY_passing")]
+    #[schemars(with = "Option<f64>")]
     passing: Option<&'a str>,
 }
 
@@ -73,5 +77,6 @@ pub fn write_thresholds(
         csv.serialize((&fields[1..identity.len()], row))
             .expect(IN_MEMORY);
     }
+    table.declare_texts(folder, plan.varied_axes());
     folder.write("thresholds.csv", &csv.into_inner().expect(IN_MEMORY))
 }

@@ -146,7 +146,11 @@ pub struct ScenarioFile {
     #[serde(rename = "lag.tolerance")]
     pub lag_tolerance: Option<u32>,
     /// With `random`, the seed decides when each [periodic timer](limits.md#timers) first fires. With
-    /// `fixed`, they start with the run. Default: `"random"`.
+    /// `fixed`, they start with the run.
+    ///
+    /// With `fixed`, no send is delayed, and clones send together. The seed still moves heartbeats and the checks of
+    /// sessions, and decides the choices of clients. Unless `metadata.time` is 0, it also decides whether a new disk is
+    /// reported before its broker is unfenced. Default: `"random"`.
     #[serde(rename = "timer.phases")]
     pub timer_phases: Option<TimerPhases>,
     /// With `dropped`, connections [wait for TCP to retransmit](limits.md#dropped-packets) after a

@@ -54,6 +54,18 @@ const SCRIPT_KEYS: [&str; 9] = [
     "state.version",
 ];
 
+/// The kinds of faults that are steps of a script, and do not happen by themselves. The page only names them.
+const SCRIPT_KINDS: [&str; 8] = [
+    "delete-checkpoints",
+    "empty-isr-change",
+    "heartbeat",
+    "hold",
+    "lag-timeout",
+    "metadata-refresh",
+    "offload-records",
+    "session-expiry",
+];
+
 /// The defaults that only say that a key can be left out.
 const NO_DEFAULT: [&str; 2] = ["none", "nothing"];
 
@@ -194,7 +206,10 @@ fn append_table(page: &mut String, table: SchemaNode) {
     *page += &format!("\n## {heading}\n\n{}\n", table.summary());
     append_keys(page, table);
 
-    let kinds = table.kinds().map(|kind| {
+    let (scripted, kinds): (Vec<_>, Vec<_>) = table
+        .kinds()
+        .partition(|kind| SCRIPT_KINDS.contains(&kind.text("const")));
+    let kinds = kinds.into_iter().map(|kind| {
         let name = code_list(kind.strings("const"));
         let required = kind
             .strings("x-requires")
@@ -208,6 +223,10 @@ fn append_table(page: &mut String, table: SchemaNode) {
         ]
     });
     *page += &markdown::table(["`kind`", "keys (**required**)", "meaning"], kinds);
+    if !scripted.is_empty() {
+        let names = code_list(scripted.into_iter().map(|kind| kind.text("const")));
+        *page += &format!("\nThe schema describes the kinds for scripted runs: {names}.\n");
+    }
 }
 
 /// Returns the keys of a table such as `[settings]`, each with its meaning and default.

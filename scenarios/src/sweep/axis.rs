@@ -93,6 +93,13 @@ impl Axis {
         &self.column
     }
 
+    /// Whether its column has texts, and not numbers or booleans.
+    pub fn has_texts(&self) -> bool {
+        let is_text =
+            |value: &AxisValue| value.number().is_none() && value.text.parse::<bool>().is_err();
+        takes_names(&self.key) || self.values.iter().any(is_text)
+    }
+
     /// Returns the unit of its column; `None` for plain numbers and texts.
     pub fn unit(&self) -> Option<ColumnUnit> {
         self.unit
@@ -224,17 +231,20 @@ const NAME_KEYS: [&str; 9] = [
     "file",
 ];
 
+/// Whether the values of a key are names. A rule's parameter can have any name, and its value is never one.
+fn takes_names(key: &str) -> bool {
+    let last_part = key.rsplit('.').next().unwrap_or(key);
+    NAME_KEYS.contains(&last_part) && !key.starts_with("rule.")
+}
+
 /// Returns the value of one list element, or all values if it is a range. Each comes as text for
 /// `--set` and in parsed form.
 fn expand(key: &str, element: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
-    // A rule's parameter can have any name, and its value is never a name.
-    let last_part = key.rsplit('.').next().unwrap_or(key);
-    let is_name = NAME_KEYS.contains(&last_part) && !key.starts_with("rule.");
     // Two dots within a TOML table, array or string make no range.
     let is_enclosed = element.starts_with(['{', '[', '"', '\'']);
     let (first, rest) = match element.split_once("..") {
         Some(parts) if !is_enclosed => parts,
-        _ if is_name => return Ok(vec![(element.to_owned(), Quantity::Text)]),
+        _ if takes_names(key) => return Ok(vec![(element.to_owned(), Quantity::Text)]),
         _ => return Ok(vec![(element.to_owned(), Quantity::of(key, element))]),
     };
 

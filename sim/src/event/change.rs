@@ -150,6 +150,7 @@ pub enum Change {
     #[serde(rename = "fault")]
     FaultStarted {
         /// The index of the fault in the scenario.
+        #[schemars(with = "String")]
         fault: usize,
         /// The `broker.id`. A role is resolved to the broker that has it.
         broker: Option<i32>,
@@ -160,6 +161,7 @@ pub enum Change {
     /// A fault ends.
     FaultEnded {
         /// The index of the fault in the scenario.
+        #[schemars(with = "String")]
         fault: usize,
     },
 }

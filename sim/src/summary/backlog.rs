@@ -2,6 +2,11 @@
 //!
 //! A record is *overdue* once it has waited for longer than its reader normally needs. A reader is
 //! *behind* while its oldest record is overdue.
+//! The poll of a mirror or share group counts as at most a quarter of `duration`, and a mirror's records count as copied
+//! in their order. A backlog *shrinks* if it did so over the second half of the period.
+//!
+//! The extremes of backlogs and reported lags are exact. Their growth, the accuracy of reports and the formula `flushed`
+//! use up to 1,000 samples in a run, whatever `sample.every` is.
 //!
 //! The backlog is only sampled, so a record's wait counts from the first sample that has it. A *position* numbers
 //! the records in the order of their arrival. For example, the sample at 1 s ends at position 100. If the reader is

@@ -102,3 +102,9 @@ fn librdkafka_keeps_its_timeout_across_retries() {
     );
     assert!(highest(&results, "produce_latency_max_ms") <= 6_000.0);
 }
+
+#[test]
+fn random_clusters_fit_an_old_metadata_version() {
+    let line = "isrlab fuzz --seeds 24 --set metadata.version=3.5 --allow all --strict --no-shrink --no-files";
+    lab().run_line(line).code(0);
+}

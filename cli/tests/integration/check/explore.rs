@@ -16,6 +16,8 @@ struct Server {
     process: Child,
     address: SocketAddr,
     title: String,
+    /// The line that says where the page opens.
+    opening: String,
 }
 
 impl Drop for Server {
@@ -38,10 +40,11 @@ fn serve(line: &str) -> Server {
         .stderr(Stdio::piped())
         .spawn()
         .expect("it starts");
-    let note = BufReader::new(process.stderr.as_mut().expect("piped"))
-        .lines()
+    let mut lines = BufReader::new(process.stderr.as_mut().expect("piped")).lines();
+    let note = lines
         .find_map(|line| line.ok().filter(|text| text.contains("http://")))
         .expect("a line with the address");
+    let opening = lines.next().expect("another line").expect("text");
     let (title, rest) = note.split_once("http://").expect("an address");
     let address = rest
         .split('/')
@@ -53,6 +56,7 @@ fn serve(line: &str) -> Server {
         process,
         address,
         title: title.to_owned(),
+        opening,
     }
 }
 
@@ -277,5 +281,21 @@ fn errors_say_what_would_be_accepted() {
         serve("timestamps --profile kafka-4.0 --records 1")
             .title
             .contains("kafka-4.0")
+    );
+}
+
+#[test]
+fn the_terminal_and_the_page_say_that_a_property_holds() {
+    let server = serve("isr --profile post-4485 --followers 1 --property stays-in-isr");
+    let (_, status) = get(server.address, "/.status");
+    let status: Value = serde_json::from_str(&status).unwrap();
+    assert_eq!(status["done"], true);
+    assert_eq!(
+        status["properties"][0],
+        serde_json::json!(["Always", "stays-in-isr", null])
+    );
+    assert_eq!(
+        server.opening,
+        "stays-in-isr holds, so the page opens at the start."
     );
 }

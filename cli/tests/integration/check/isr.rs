@@ -515,3 +515,17 @@ fn a_rule_that_removes_just_one_healthy_follower_fails() {
     );
     lab.run_line("isrlab check isr --rule two.toml --lag 2 --start established --behaviour diligent --allow all --require stays-in-isr").code(1);
 }
+
+#[test]
+fn a_commit_that_waits_for_a_removed_follower_names_the_expression() {
+    let lab = Lab::new();
+    let rule = "leaves = 'base || since_fetch > lag_time_max / 2 && offset != leo'";
+    lab.write("mine.toml", rule);
+    let line =
+        "isrlab check isr --rule mine.toml --profile mine --followers 1 --property commits-resume";
+    let out = crate::common::unwrapped(&lab.run_line(line).code(1).out);
+    assert!(
+        out.contains("because high.watermark.waits is true"),
+        "{out}"
+    );
+}

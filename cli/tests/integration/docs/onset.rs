@@ -13,7 +13,15 @@ pub(super) const COMMAND: &str = "isrlab sweep flapping-map --profile pre-4485 \
 
 /// Returns the requests per second at which half of the runs of `flapping-map` remove a follower.
 ///
-/// It follows from the scenario's settings alone. `docs/findings/isr.md` derives it.
+/// It follows from the scenario's settings alone. Let λ be the request rate, r the round trip, T the value of
+/// `replica.lag.time.max.ms`, and D the length of the run.
+///
+/// 1. Requests arrive independently, so a round trip has no new record with probability e^(−λr).
+/// 2. A follower makes T / r round trips within T. It is removed if all have a new record, which has the probability
+///    p = (1 − e^(−λr))^(T/r).
+/// 3. The leader checks two followers every T, and the first check is too early to remove one. So a run has
+///    n = 2 (D / T − 1) chances of a removal.
+/// 4. Half of the runs have none if (1 − p)^n = 1/2.
 pub(super) fn predicted_rate(round_trip_ms: f64) -> f64 {
     const LAG_TIME_S: f64 = 10.0;
     const DURATION_S: f64 = 60.0;

@@ -41,7 +41,7 @@ fn the_readme_and_the_manual_are_short() {
     let readme = words(&[root().join("README.md")]);
     assert!(readme <= 900, "the README has {readme} words");
     let docs = words(&pages(&root().join("docs")));
-    assert!(docs <= 65_000, "the pages in docs have {docs} words");
+    assert!(docs <= 63_000, "the pages in docs have {docs} words");
 }
 
 #[test]

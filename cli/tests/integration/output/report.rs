@@ -103,6 +103,7 @@ fn a_check_leaves_a_folder_and_its_report() {
                 "command",
                 "exit_code",
                 "files",
+                "text_columns",
                 "checksums",
             ],
         );

@@ -1,4 +1,4 @@
-//! What users stored with isrlab 0.1.0, and a folder of `worst` of 0.2.0, still opens. The browser tests open its link.
+//! What users stored with isrlab 0.1.0 and 0.2.0 still opens. The browser tests open the link.
 
 use std::fs;
 
@@ -6,10 +6,10 @@ use crate::common::{Lab, files, root};
 
 const FOLDERS: [&str; 4] = ["replay", "recorded", "sweep", "fuzz"];
 
-/// Returns a lab with a copy of `cli/tests/stored`.
-fn stored() -> Lab {
+/// Returns a lab with a copy of the files of a version in `cli/tests/stored`.
+fn stored(version: &str) -> Lab {
     let lab = Lab::new();
-    let original = root().join("cli/tests/stored");
+    let original = root().join("cli/tests/stored").join(version);
     for path in files(&original) {
         let copy = lab.path(path.strip_prefix(&original).unwrap().to_str().unwrap());
         fs::create_dir_all(copy.parent().unwrap()).unwrap();
@@ -20,22 +20,21 @@ fn stored() -> Lab {
 
 #[test]
 fn each_scenario_and_rule_is_valid() {
-    let lab = stored();
-    let mut paths = files(&lab.path(""));
-    paths.retain(|path| {
-        path.extension()
-            .is_some_and(|extension| extension == "toml")
-    });
-    assert_eq!(paths.len(), 8);
+    for (version, count) in [("0.1.0", 8), ("0.2.0", 8)] {
+        let lab = stored(version);
+        let mut paths = files(&lab.path(""));
+        paths.retain(|path| path.extension() == Some("toml".as_ref()));
+        assert_eq!(paths.len(), count);
 
-    for path in paths {
-        lab.run(&["validate", path.to_str().unwrap()]).code(0);
+        for path in paths {
+            lab.run(&["validate", path.to_str().unwrap()]).code(0);
+        }
     }
 }
 
 #[test]
 fn scenarios_run_with_their_rule_settings_and_load() {
-    let lab = stored();
+    let lab = stored("0.1.0");
     for (line, code) in [
         ("mine.toml --seed 1 --properties server.properties", 0),
         ("mine.toml --seed 1 --rule rule.toml", 0),
@@ -50,7 +49,7 @@ fn scenarios_run_with_their_rule_settings_and_load() {
 
 #[test]
 fn each_folder_repeats() {
-    let lab = stored();
+    let lab = stored("0.1.0");
     for name in FOLDERS {
         // The tables of three folders have changed, and the fourth has a failure.
         let line = format!("isrlab replay {name} --no-files --format json");
@@ -70,8 +69,35 @@ fn each_folder_repeats() {
 }
 
 #[test]
+#[ignore = "slow: .ci/run"]
+fn the_folders_of_the_second_version_repeat_their_values() {
+    let lab = stored("0.2.0");
+    // The reasons of incidents have new words. The sweeps only have new metrics.
+    for (name, changed) in [
+        ("replay", vec!["incidents.csv"]),
+        ("find", vec![]),
+        ("effects", vec![]),
+    ] {
+        let got = lab
+            .run_line(&format!("isrlab replay {name} --no-files --format json"))
+            .json();
+        let tables = got["repetition"]["tables"].as_array().unwrap();
+        let differing = tables
+            .iter()
+            .filter(|table| table["agreement"] == "different");
+        let differing: Vec<_> = differing
+            .map(|table| table["name"].as_str().unwrap())
+            .collect();
+        assert_eq!(differing, changed, "{name}");
+        assert!(tables.len() >= 5, "{name}");
+    }
+    let line = "isrlab replay mine.toml --seed 1 --properties server.properties --rule rule.toml --no-files";
+    lab.run_line(line).code(0);
+}
+
+#[test]
 fn a_folder_of_worst_repeats_and_is_a_baseline() {
-    let lab = stored();
+    let lab = stored("0.2.0");
     // Its faults have other names now.
     let got = lab
         .run_line("isrlab replay worst --no-files --format json")
@@ -91,7 +117,7 @@ fn a_folder_of_worst_repeats_and_is_a_baseline() {
 
 #[test]
 fn isrlab_knows_each_folder_as_its_own() {
-    let lab = stored();
+    let lab = stored("0.1.0");
     let replay = |name| lab.run_line(&format!("isrlab replay recorded.toml --out {name}"));
     replay("replay")
         .code(2)
@@ -112,7 +138,7 @@ fn isrlab_knows_each_folder_as_its_own() {
 #[test]
 #[ignore = "slow: .ci/run"]
 fn a_search_replaces_its_own_older_folder() {
-    let lab = stored();
+    let lab = stored("0.1.0");
     let manifest = lab.json("fuzz/manifest.json");
     let command = manifest["command"].as_str().unwrap();
     lab.run_line(&format!("{command} --out fuzz")).code(1);

@@ -95,3 +95,19 @@ fn each_seed_reports_the_loss_of_metadata_that_lost_real_records() {
 fn corrections_have_their_documented_results() {
     assert_is_documented(GROUP);
 }
+
+#[test]
+fn a_consumer_before_4_0_stays_without_a_broker() {
+    const GAP: &str = "read_gap_ms_worst";
+    let run = load(GROUP, "consumer-knows-one-broker-3.9.2");
+    let real_ms = run.values()[GAP].as_f64().unwrap();
+    let prediction = run.predict(1, false).unwrap();
+    let gaps_ms = prediction
+        .seeds()
+        .iter()
+        .map(|seed| seed[GAP].as_f64().unwrap());
+    let close = gaps_ms
+        .filter(|gap_ms| (gap_ms / real_ms - 1.0).abs() < 0.25)
+        .count();
+    assert!(close >= MOST, "{close} seeds are close to {real_ms} ms");
+}

@@ -4,6 +4,10 @@
 //! long outage in a few. A small sample usually lacks that tail, so both its mean and its spread are too low. The
 //! interval here is Student's, stretched towards the tail. A sample that says too little about its tail gets none.
 //!
+//! The margin on that side is multiplied by 1 + w / √n, for n seeds. Here w is 3 × (skewness − 0.3), but at least 0. If
+//! no two values have opposite signs, w is at least 8 times their coefficient of variation. For an effect, which already
+//! averages several runs, only the part of that coefficient above 0.6 counts.
+//!
 //! The constants were fitted to synthetic samples and to simulated runs. `coverage.rs` measures
 //! how often the intervals cover.
 

@@ -73,6 +73,9 @@ pub struct Manifest {
     error: Option<StoredError>,
     /// Each file is listed before it is written.
     pub files: Vec<String>,
+    /// The columns of each CSV file whose values are texts, even if they look like numbers.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    text_columns: BTreeMap<String, Vec<String>>,
     /// The CRC-32 of each of the `files`, from [`Folder::seal`]. It shows a later edit.
     #[serde(default)]
     checksums: BTreeMap<String, u32>,
@@ -101,6 +104,7 @@ impl Manifest {
             exit_code: None,
             error: None,
             files: Vec::new(),
+            text_columns: BTreeMap::new(),
             checksums: BTreeMap::new(),
         }
     }
@@ -456,6 +460,12 @@ impl Folder {
         self.manifest.files.retain(|other| other != name);
         self.manifest.files.push(name.to_owned());
         self.write_manifest().map(|()| self.file(name))
+    }
+
+    /// Records which columns of a CSV file have texts. The next change of the manifest saves that.
+    pub fn declare_texts<'a>(&mut self, file: &str, columns: impl IntoIterator<Item = &'a str>) {
+        let columns = columns.into_iter().map(str::to_owned).collect();
+        self.manifest.text_columns.insert(file.to_owned(), columns);
     }
 
     /// Lists a file, and writes it atomically.

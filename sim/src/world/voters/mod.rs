@@ -7,6 +7,13 @@
 //! that its own replica knows as the leader. In `decisions`, that voter commits them, and passes them to the one
 //! [`ControllerNode`]. The broker gets the metadata up to its replica's high
 //! watermark. `process` stops and starts the members, and `report` only observes.
+//!
+//! # Simplifications
+//!
+//! - A run begins with the address of the first active voter in each broker, and without a connection for ISR changes.
+//!   A real broker can have an older address, or an open connection.
+//! - Kafka misses the timeout of a handshake with the controller at random, and isrlab every third time. So a round trip
+//!   above the heartbeat's timeout can fence a real broker sooner.
 
 mod channels;
 mod decisions;

@@ -476,8 +476,8 @@ fn draw_settings(
         "leader.imbalance.check.interval.seconds",
         random.maybe(6, &[5, 20]),
     );
-    // Share groups and eligible leader replicas both came with Kafka 4.0.
-    if profile.share.is_some() {
+    // Share groups and eligible leader replicas both came with Kafka 4.0. A given level decides about the latter.
+    if profile.share.is_some() && !settings.has("metadata.version") {
         set(
             settings,
             "eligible.leader.replicas.version",

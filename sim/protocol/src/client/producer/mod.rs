@@ -12,6 +12,7 @@
 //!
 //! # Simplifications
 //!
+//! - A real client can have one more connection from its start, and may then find a new leader sooner.
 //! - A producer with `acks=0` never waits for its socket.
 //! - The sticky partitioner has its default settings. Producers from 0.11 on split oversized batches even for older
 //!   brokers.
