@@ -257,7 +257,7 @@ isrlab.ClusterState = (() => {
       const { acknowledged, consumed } = traffic[this.#intervalOfRates(index)];
       // An interval also covers the near future. Without this, a fault's effects would precede it.
       const precedesFault = fault_starts.some(
-        (at) => at > this.time && at < (index + 1) * interval,
+        (at) => at > this.time && at <= (index + 1) * interval,
       );
       const { errors, wait_max } = precedesFault
         ? (traffic[index - 1] ?? { errors: 0, wait_max: 0 })

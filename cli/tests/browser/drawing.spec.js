@@ -143,7 +143,7 @@ testBothBackends("a lost zone", async (open) => {
     leaders: { "orders-0": 2, "orders-3": 5 },
     writes: "✓ Producers can write",
   });
-  await expect(page.locator(".rack.bad")).toHaveText("✗ rack a");
+  await expect(page.locator(".rack.bad header button")).toHaveText("✗ rack a");
   // Each of the two brokers has links to two peers, the clients and the controller.
   await expect(page.locator("button.link.cut")).toHaveCount(8);
 });
@@ -255,7 +255,7 @@ test("a large cluster shows the affected rack and brokers first", async ({ serve
   await inject(button(page.locator(".tiles"), "39"), "Kill");
   await expectEvent(page, "Broker 39 is fenced");
   await expect(tiles.first()).toHaveText("39");
-  await expect(page.locator(".tiles .rack > button").first()).toHaveText("rack c");
+  await expect(page.locator(".tiles .rack header button").first()).toHaveText("rack c");
   await expectSeen(page.locator(".card .status").first(), "✗ stopped");
   await expect(tiles.last()).toBeInViewport();
   await inject(button(page.locator(".tiles"), "rack b"), "Cut off");

@@ -126,6 +126,7 @@ pub(crate) struct IsrRow<'a> {
     /// `shrink` or `expand`.
     change: String,
     /// Its broker id.
+    #[schemars(with = "i64")]
     replica: String,
     /// The ISR before and after.
     old_isr: String,
@@ -134,12 +135,16 @@ pub(crate) struct IsrRow<'a> {
     /// `lag-time`, `lag-messages`, your `rule`, a `fetch`, or the `controller`.
     cause: String,
     /// The leader's log end offset.
+    #[schemars(with = "i64")]
     leo: String,
     /// The high watermark after the change. At an election, this and `leo` are those of the old leader.
+    #[schemars(with = "i64")]
     hw: String,
     /// The replica's log end offset as the leader knows it.
+    #[schemars(with = "i64")]
     replica_leo: String,
     /// Time since the replica was last caught up, or under `max-messages` last fetched.
+    #[schemars(with = "i64")]
     since_caught_up_ms: String,
     /// `leader`, or what the controller did, such as `fence`.
     by: String,
@@ -152,6 +157,7 @@ pub(crate) struct IsrRow<'a> {
 #[schemars(rename = "timeline")]
 struct TimelineRow<'a> {
     /// Virtual time of the sample. Events at exactly that time come after it.
+    #[schemars(with = "MillisCell")]
     time_ms: &'a str,
     #[schemars(flatten)]
     place: Place<'a>,

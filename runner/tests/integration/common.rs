@@ -19,7 +19,7 @@ use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 
 /// Every machine runs the same cases, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set.
-/// `.ci/full seeds` sets both, and runs 2,000 cases.
+/// `.ci/full seeds` sets both.
 pub(crate) fn config(cases: u32) -> ProptestConfig {
     ProptestConfig {
         cases,

@@ -3,6 +3,39 @@
 use crate::cases::run_in;
 use crate::common::*;
 
+/// A column of numbers that is declared as a text would reach pandas as a text.
+#[test]
+fn the_columns_of_texts_are_those_that_are_not_numbers() {
+    let lab = Lab::new();
+    lab.run_line("isrlab init").code(0);
+    lab.run_line("isrlab replay mine.toml --seed 1 --out o")
+        .code(0);
+    let lists_of_brokers = ["brokers", "followers"];
+
+    let manifest = lab.json("o/manifest.json");
+    let tables = lab
+        .names("o")
+        .into_iter()
+        .filter(|name| name.ends_with(".csv"));
+    for table in tables {
+        let texts = manifest["text_columns"][&table].as_array().expect(&table);
+        let mut has_text = std::collections::BTreeMap::<String, bool>::new();
+        for (column, value) in lab.rows(&format!("o/{table}")).into_iter().flatten() {
+            if !value.is_empty() && !lists_of_brokers.contains(&column.as_str()) {
+                let is_text = value.parse::<f64>().is_err() && value.parse::<bool>().is_err();
+                *has_text.entry(column).or_default() |= is_text;
+            }
+        }
+        for (column, has_text) in has_text {
+            assert_eq!(
+                texts.contains(&column.as_str().into()),
+                has_text,
+                "{table}: {column}"
+            );
+        }
+    }
+}
+
 #[test]
 fn the_report_works_offline() {
     let lab = Lab::new();

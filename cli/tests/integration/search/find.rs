@@ -235,15 +235,17 @@ fn bad_ranges_and_conditions_are_refused() {
 #[test]
 fn the_table_has_a_key_as_typed_and_the_figure_names_the_metric() {
     let lab = Lab::new();
-    let options = "--where 'records_failed > 0' --vary link.follower.latency=1ms,3ms --out out";
-    let out = sweep(&lab, &format!("{NEAR_SIZE} {options}")).code(0).out;
-    let mut rows = out
-        .lines()
-        .skip_while(|line| !line.starts_with('─'))
-        .skip(1);
-    for start in ["1ms 2 ms", "3ms 6 ms"] {
-        assert!(unwrapped(rows.next().unwrap()).starts_with(start), "{out}");
-    }
+    let latency = "--set 'link.follower.latency={kind=\"log-normal\",median=\"1ms\",sigma=0.1}'";
+    let vary = "--vary link.follower.latency.median=1ms,3ms";
+    let options = format!("{NEAR_SIZE} --where 'records_failed > 0' {latency} {vary} --out out");
+    let out = sweep(&lab, &options).code(0).out;
+    let rows = out.lines().skip_while(|line| !line.starts_with('─'));
+    let cells: Vec<Vec<&str>> = rows
+        .skip(1)
+        .take(2)
+        .map(|row| row.split_whitespace().take(3).collect())
+        .collect();
+    assert_eq!(cells, [["1ms", "2", "ms"], ["3ms", "6", "ms"]], "{out}");
 
     let figure = lab.read("out/thresholds.svg");
     assert!(figure.contains("records failed &gt; 0"), "{figure}");
