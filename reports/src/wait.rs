@@ -274,6 +274,7 @@ fn state(cause: &WaitCause, client: &str, follower: Option<i32>, is_missing: boo
         FetcherBackoff => of_fetch(format!(
             "the fetcher of {its} backed off (replica.fetch.backoff.ms)"
         )),
+        ScriptedFetches => of_fetch("the scenario's `fetches` had none due".to_owned()),
         Throttled { broker } => of_fetch(format!(
             "the replication throttle of broker {broker} held the replica back"
         )),
@@ -415,7 +416,7 @@ pub fn label(blocker: &Blocker) -> String {
         (StaleLeader { .. }, _) => "a replaced leader takes the records",
         (NoMetadata, _) => "clients wait for metadata",
         (ClientTimer { setting, .. }, _) => return format!("clients wait for {setting}"),
-        (FetchDelayed | FetcherStalled | FetcherBackoff, _) => "a fetch waits",
+        (FetchDelayed | FetcherStalled | FetcherBackoff | ScriptedFetches, _) => "a fetch waits",
         (Processing, _) => "the application is busy",
         (MirrorStopped, _) => "the mirror is not running",
         (NoNewRecords, _) => "no record is on its way",

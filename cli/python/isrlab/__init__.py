@@ -171,12 +171,7 @@ class Result:
     @property
     def tables(self) -> list[str]:
         """The names that `table` accepts."""
-        return sorted(Path(file).stem for file in self._text_columns())
-
-    def _text_columns(self) -> dict[str, list[str]]:
-        """Returns the columns of each CSV file whose values are texts."""
-        manifest = self._folder / "manifest.json"
-        return json.loads(manifest.read_bytes()).get("text_columns", {}) if manifest.exists() else {}
+        return sorted(file.stem for file in self._folder.glob("*.csv"))
 
     def table(self, name: str) -> Any:
         """Reads a table as a pandas data frame. Its file is `folder / f"{name}.csv"`.
@@ -186,19 +181,21 @@ class Result:
         import pandas
 
         file = self._folder / f"{name}.csv"
-        if name not in self.tables:
+        if not file.exists():
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
+        manifest = json.loads((self._folder / "manifest.json").read_bytes())
+        texts = manifest.get("text_columns", {}).get(file.name, [])
         frame = pandas.read_csv(
             file,
-            dtype=dict.fromkeys(self._text_columns()[file.name], str),
+            dtype=dict.fromkeys(texts, str),
             keep_default_na=False,
             na_values=[""],
             low_memory=False,
         )
         for column in frame.select_dtypes(exclude=["number", "bool"]):
             # A long table repeats a few texts, so each is examined only once.
-            texts = [text for text in frame[column].unique() if isinstance(text, str)]
-            guarded = {text: text[1:] for text in texts if re.match(_FORMULA_GUARD, text)}
+            distinct = [text for text in frame[column].unique() if isinstance(text, str)]
+            guarded = {text: text[1:] for text in distinct if re.match(_FORMULA_GUARD, text)}
             if guarded:
                 frame[column] = frame[column].replace(guarded)
         return frame

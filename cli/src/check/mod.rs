@@ -183,6 +183,12 @@ fn run(
     // No file mentions the comparison, so that a repetition has the same bytes.
     let original = repetition.and_then(|options| options.original.as_ref());
     if let Some((original, folder)) = original.zip(written_folder.as_ref()) {
+        let mut stops = results.reports.iter().filter_map(|report| report.stopped);
+        if let Some(limit) = stops.find(|reason| reason.depends_on_machine()) {
+            output::note(&format!(
+                "note: {limit} stopped a search, so its results depend on the machine; --max-states is repeatable"
+            ));
+        }
         document.add_repetition(original, folder, &mut checks);
     }
 

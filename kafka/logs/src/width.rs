@@ -1,7 +1,10 @@
 //! Notices that the lines of a log were cut or wrapped at the width of a window.
 //!
 //! The widest lines of a whole log are one message. So the lines were cut if the widest ones break off in different
-//! words, or if they lack the name of the logger with which other lines end.
+//! words, or if they lack the name of the logger with which other lines end. A few wider lines, such as a prompt or a
+//! line that was added later, do not hide that.
+
+use std::collections::BTreeMap;
 
 use super::pattern::Matches;
 
@@ -11,17 +14,30 @@ const WIDTHS: std::ops::Range<usize> = 60..1_000;
 const ENDING_LETTERS: usize = 8;
 /// The starts of the names of Kafka's loggers, in its default layout.
 const LOGGERS: [&str; 3] = [" (kafka.", " (org.apache.", " (state.change."];
+/// The number of the largest widths whose lines are examined.
+const WIDTHS_KEPT: usize = 4;
+/// A width counts only if it has this many lines that may be cut for each wider line.
+const LINES_PER_WIDER: u64 = 5;
 
 /// The widest lines of a file so far.
 #[derive(Default)]
 pub(crate) struct WidestLines {
-    width: usize,
-    /// The number and the ending of the first of them that has a log level, and that may have been cut.
+    /// A width is a number of characters.
+    by_width: BTreeMap<usize, EqualLines>,
+    /// Whether any line of the file ends with the name of a logger.
+    has_loggers: bool,
+}
+
+/// The lines of one width.
+#[derive(Default)]
+struct EqualLines {
+    count: u64,
+    /// The number of those that do not end with a logger's name.
+    open: u64,
+    /// The number and the ending of the first open one that has a log level.
     first: Option<(u64, String)>,
     has_second: bool,
     has_other_ending: bool,
-    /// Whether any line of the file ends with the name of a logger.
-    has_loggers: bool,
 }
 
 impl WidestLines {
@@ -30,31 +46,50 @@ impl WidestLines {
         if is_closed && !self.has_loggers {
             self.has_loggers = LOGGERS.iter().any(|logger| line.contains(logger));
         }
-        if line.len() > self.width {
-            *self = WidestLines {
-                width: line.len(),
-                has_loggers: self.has_loggers,
-                ..WidestLines::default()
-            };
-        }
 
-        let may_be_cut = line.len() == self.width && WIDTHS.contains(&self.width) && !is_closed;
-        // A cut record of JSON is unreadable anyway.
-        let is_plain_log_line = || !line.contains("{\"") && Matches::of(line).level.is_some();
-        if !may_be_cut || self.has_other_ending || !is_plain_log_line() {
+        let width = line.chars().count();
+        let is_narrower = |kept: &usize| width < *kept;
+        if self.by_width.len() == WIDTHS_KEPT && self.by_width.keys().all(is_narrower) {
             return;
         }
+        let lines = self.by_width.entry(width).or_default();
+        lines.count += 1;
+        if WIDTHS.contains(&width) && !is_closed {
+            lines.add_open(number, line);
+        }
+        if self.by_width.len() > WIDTHS_KEPT {
+            self.by_width.pop_first();
+        }
+    }
+
+    /// Returns the number of the first line that was cut; `None` if the lines look whole.
+    pub(crate) fn first_cut(&self) -> Option<u64> {
+        let mut wider = 0;
+        for lines in self.by_width.values().rev() {
+            let is_cut = lines.has_other_ending || (lines.has_second && self.has_loggers);
+            if is_cut && lines.open >= LINES_PER_WIDER * wider {
+                return lines.first.as_ref().map(|(number, _)| *number);
+            }
+            wider += lines.count;
+        }
+        None
+    }
+}
+
+impl EqualLines {
+    fn add_open(&mut self, number: u64, line: &str) {
+        self.open += 1;
+        // A cut record of JSON is unreadable anyway.
+        let is_plain_log_line = || !line.contains("{\"") && Matches::of(line).level.is_some();
+        if self.has_other_ending || !is_plain_log_line() {
+            return;
+        }
+
         let letters = line.chars().rev().filter(|c| c.is_alphabetic());
         let ending: String = letters.take(ENDING_LETTERS).collect();
         match &self.first {
             Some((_, first)) => (self.has_second, self.has_other_ending) = (true, *first != ending),
             None => self.first = Some((number, ending)),
         }
-    }
-
-    /// Returns the number of the first line that was cut; `None` if the lines look whole.
-    pub(crate) fn first_cut(&self) -> Option<u64> {
-        let is_cut = self.has_other_ending || (self.has_second && self.has_loggers);
-        self.first.as_ref().filter(|_| is_cut).map(|first| first.0)
     }
 }

@@ -168,7 +168,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 /// # Errors
 /// If the file cannot be written.
 pub fn write_results(folder: &mut Folder, results: &ModelCheckResults) -> Result<(), RunError> {
-    let texts = "check profile condition model property kind verdict unit";
+    let texts = "check profile condition model property kind verdict exact_bound unit";
     folder.declare_texts("results.csv", texts.split(' '));
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states,depth\r\n";

@@ -6,8 +6,8 @@ use std::iter::zip;
 use std::path::Path;
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
-use isrlab_runner::RunError;
 use isrlab_runner::folder::{Folder, Original, checksum, open_member};
+use isrlab_runner::{RunError, VERSION};
 use itertools::{Itertools, chain};
 use serde::Serialize;
 
@@ -86,29 +86,31 @@ fn table(
         });
     };
 
-    Ok(match values(stored, again).map_err(RunError::refused)? {
-        Values::Differ(place) if written.is_some() && written != found => (
-            Agreement::Different,
-            format!("was changed after isrlab wrote it, and {place}{damage}"),
-        ),
-        Values::Differ(place) => (Agreement::Different, place),
-        Values::Equal { added } if !added.is_empty() && written == new => (
-            Agreement::Different,
-            format!(
-                "has lost {} since isrlab wrote it{damage}",
-                named(&added, "column")
+    Ok(
+        match values(stored, again, original.version != VERSION).map_err(RunError::refused)? {
+            Values::Differ(place) if written.is_some() && written != found => (
+                Agreement::Different,
+                format!("was changed after isrlab wrote it, and {place}{damage}"),
             ),
-        ),
-        Values::Equal { added } if !added.is_empty() => (
-            Agreement::SameValues,
-            format!("now also has {}", named(&added, "new column")),
-        ),
-        Values::Equal { .. } if found == new => (Agreement::Identical, String::new()),
-        Values::Equal { .. } => (
-            Agreement::SameValues,
-            "has other line ends or quotes, or another order of columns".to_owned(),
-        ),
-    })
+            Values::Differ(place) => (Agreement::Different, place),
+            Values::Equal { added } if !added.is_empty() && written == new => (
+                Agreement::Different,
+                format!(
+                    "has lost {} since isrlab wrote it{damage}",
+                    named(&added, "column")
+                ),
+            ),
+            Values::Equal { added } if !added.is_empty() => (
+                Agreement::SameValues,
+                format!("now also has {}", named(&added, "new column")),
+            ),
+            Values::Equal { .. } if found == new => (Agreement::Identical, String::new()),
+            Values::Equal { .. } => (
+                Agreement::SameValues,
+                "has other line ends or quotes, or another order of columns".to_owned(),
+            ),
+        },
+    )
 }
 
 /// Lists a few columns, or counts many with this `noun`.
@@ -157,7 +159,12 @@ fn metrics(table: &mut Reader<File>) -> Result<Option<BTreeSet<Vec<u8>>>, csv::E
     Ok(Some(metrics))
 }
 
-fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, csv::Error> {
+/// Compares two tables. If the `stored` one `is_of_other_version`, it may lack the rows of some metrics.
+fn values(
+    mut stored: Reader<File>,
+    mut again: Reader<File>,
+    is_of_other_version: bool,
+) -> Result<Values, csv::Error> {
     let columns = stored.byte_headers()?.clone();
     let new_columns = again.byte_headers()?.clone();
     if columns.is_empty() && !new_columns.is_empty() {
@@ -178,7 +185,11 @@ fn values(mut stored: Reader<File>, mut again: Reader<File>) -> Result<Values, c
     }
 
     // A later version has rows for its new metrics between the stored ones.
-    let stored_metrics = metrics(&mut stored)?;
+    let stored_metrics = if is_of_other_version {
+        metrics(&mut stored)?
+    } else {
+        None
+    };
     let metric_position = new_columns.iter().position(|name| name == METRIC);
     let mut added_metrics = BTreeSet::new();
     let mut read_again = |row: &mut ByteRecord| -> Result<bool, csv::Error> {

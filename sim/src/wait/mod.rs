@@ -133,6 +133,8 @@ pub enum WaitCause {
     FetcherStalled,
     /// The follower's fetcher backs off.
     FetcherBackoff,
+    /// The scenario lists the times of all fetches, and none is due.
+    ScriptedFetches,
     /// The replication throttle of this broker holds the follower back.
     Throttled { broker: i32 },
     /// A record is too large for the follower's fetches.

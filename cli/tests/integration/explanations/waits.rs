@@ -356,3 +356,19 @@ fn the_limit_on_record_locks_is_the_reason_only_if_members_wait_for_it() {
         );
     }
 }
+
+#[test]
+fn a_follower_with_scripted_fetches_is_blamed_on_no_timer() {
+    let lab = Lab::new();
+    lab.write("eager.toml", "leaves = 'lag > 0'");
+    lab.run_line(
+        "isrlab check isr --rule eager.toml --followers 1 --property stays-in-isr --save run.toml",
+    )
+    .code(1);
+    lab.run_line("isrlab replay run.toml --out o").code(1);
+    let spans = lab.rows("o/waits.csv");
+    assert!(!spans.is_empty());
+    for span in spans {
+        assert_eq!(span["cause"], "scripted-fetches");
+    }
+}

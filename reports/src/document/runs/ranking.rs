@@ -234,7 +234,8 @@ fn passes(grid: &Grid<'_>, marks: &CellMarks, lines_max: usize) -> Vec<Block> {
         )
     });
 
-    let heading = Block::note("Combinations that passed, the largest margin first:");
+    let heading =
+        Block::note("Combinations that passed, with their worst values, the largest margin first:");
     let note = (omitted > 0).then(|| format!("checks.csv has {} more.", count(omitted)));
     chain!([heading, Block::items(items)], note.map(Block::Note)).collect()
 }

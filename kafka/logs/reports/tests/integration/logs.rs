@@ -538,7 +538,10 @@ fn lines_that_were_cut_at_a_width_are_named() {
             .lines()
             .map(|line| &line[..line.len().min(width)])
             .join("\n");
-        assert_shows(&read(&cut), &["Long lines were cut or wrapped"]);
+        let prompt = format!("PS> {}", "x".repeat(width));
+        for text in [cut.replacen('a', "ä", 3), format!("{prompt}\n{cut}"), cut] {
+            assert_shows(&read(&text), &["Long lines were cut or wrapped"]);
+        }
     }
 }
 

@@ -156,7 +156,15 @@ impl Reader<'_> {
             self.of_fetch(partition, leader, follower)
         }) else {
             // The leader raises the high watermark only when it next reads a fetch or appends a batch.
-            return Some(WaitCause::FetchDelayed.into());
+            let mut hosts = config.partitions[partition].hosts.iter();
+            let is_scripted =
+                hosts.all(|host| host.broker == leader.broker || self.has_scripted_fetches(*host));
+            let cause = if is_scripted {
+                WaitCause::ScriptedFetches
+            } else {
+                WaitCause::FetchDelayed
+            };
+            return Some(cause.into());
         };
 
         // The leader's own slowness is no fault of the follower whose fetch it delays.
@@ -288,6 +296,10 @@ impl Reader<'_> {
         })
     }
 
+    fn has_scripted_fetches(&self, follower: Host) -> bool {
+        self.spec.brokers[follower.broker].fetch_arrivals.is_some()
+    }
+
     /// Whether the leader holds a follower's fetch although it has records for it, and its throttle applies to them.
     fn is_throttled_by(&self, leader: Host, follower: Host) -> bool {
         let broker = &self.cluster.brokers[leader.broker];
@@ -369,6 +381,9 @@ impl Reader<'_> {
                     .because_of(fault.map(|fault| fault as usize), WaitCause::FetcherStalled);
             }
             FetcherState::Throttled => return WaitCause::Throttled { broker }.into(),
+            _ if self.has_scripted_fetches(follower) => {
+                return WaitCause::ScriptedFetches.into();
+            }
             FetcherState::Backoff | FetcherState::Unassigned => {
                 return WaitCause::FetcherBackoff.into();
             }
