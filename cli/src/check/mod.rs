@@ -189,6 +189,11 @@ fn run(
                 "note: {limit} stopped a search, so its results depend on the machine; --max-states is repeatable"
             ));
         }
+        for name in stored.files.names() {
+            output::note(&format!(
+                "note: this check uses {name} as stored in {PLAN_FILE}, but the printed commands read the file itself"
+            ));
+        }
         document.add_repetition(original, folder, &mut checks);
     }
 

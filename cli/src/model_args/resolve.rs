@@ -19,6 +19,11 @@ pub(super) type Report = fn(&str, &str);
 pub struct InputFiles(BTreeMap<String, String>);
 
 impl InputFiles {
+    /// The names of the files, as they were on the command line.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.0.keys()
+    }
+
     /// Reads the files of `--rule` and `--invariants`, and applies `--set`.
     pub(super) fn definitions(
         &mut self,

@@ -643,7 +643,7 @@ fn searches(results: &ModelCheckResults, view: &CheckView) -> Vec<Block> {
             TableCell::count(report.distinct_states)
         })
         .number("transitions", |report| {
-            // A search that stops at its counterexample does not count them.
+            // The graph analysis of an ISR rule does not count them if it stops early.
             let is_counted = report.transitions > 0 || report.is_complete();
             TableCell::number(is_counted.then_some(report.transitions as f64), count)
         })

@@ -93,16 +93,16 @@ fn table(
                 format!("was changed after isrlab wrote it, and {place}{damage}"),
             ),
             Values::Differ(place) => (Agreement::Different, place),
-            Values::Equal { added } if !added.is_empty() && written == new => (
+            Values::Equal { added, noun } if !added.is_empty() && written == new => (
                 Agreement::Different,
                 format!(
                     "has lost {} since isrlab wrote it{damage}",
-                    named(&added, "column")
+                    named(&added, noun)
                 ),
             ),
-            Values::Equal { added } if !added.is_empty() => (
+            Values::Equal { added, noun } if !added.is_empty() => (
                 Agreement::SameValues,
-                format!("now also has {}", named(&added, "new column")),
+                format!("now also has {}", named(&added, &format!("new {noun}"))),
             ),
             Values::Equal { .. } if found == new => (Agreement::Identical, String::new()),
             Values::Equal { .. } => (
@@ -131,7 +131,10 @@ fn reader(path: &Path) -> Result<Option<Reader<File>>, RunError> {
 /// The values of two tables, with their columns matched by name.
 enum Values {
     /// All stored values were repeated. Only the repetition has the `added` columns, or rows for those metrics.
-    Equal { added: Vec<String> },
+    Equal {
+        added: Vec<String>,
+        noun: &'static str,
+    },
     /// The first difference, as a clause.
     Differ(String),
 }
@@ -261,6 +264,11 @@ fn values(
     let added = added.map(|name| String::from_utf8_lossy(name).into_owned());
     Ok(Values::Equal {
         added: added.collect(),
+        noun: if unmatched.is_empty() {
+            "metric"
+        } else {
+            "column"
+        },
     })
 }
 

@@ -529,3 +529,18 @@ fn a_commit_that_waits_for_a_removed_follower_names_the_expression() {
         "{out}"
     );
 }
+
+#[test]
+fn a_search_that_did_not_count_its_transitions_does_not_show_zero() {
+    let lab = Lab::new();
+    lab.write("mine.toml", "joins = 'base'");
+    let line =
+        "isrlab check isr --rule mine.toml --profile mine --followers 1 --max-states 100 --verbose";
+    let out = lab.run_line(line).code(3).out;
+    let rows = out.lines().filter_map(|row| row.split_once("? stopped"));
+    // The last two numbers of a row are its transitions and its depth.
+    let transitions = rows.map(|(numbers, _)| numbers.split_whitespace().nth_back(1));
+    let transitions: Vec<_> = transitions.flatten().collect();
+    assert!(transitions.contains(&"–"), "{out}");
+    assert!(!transitions.contains(&"0"), "{out}");
+}
