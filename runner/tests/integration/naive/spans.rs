@@ -26,8 +26,9 @@ pub(crate) struct Refuter<'a> {
     spec: &'a ClusterSpec,
     waits: &'a [Wait],
     cluster: Cluster,
-    /// The moments at which the cause of a span is compared with the cluster. The latest comes first.
-    moments: Vec<(SimTime, Claim<'a>)>,
+    /// The moments at which the cause of a span is compared with the cluster, and whether each is a second look.
+    /// The latest comes first.
+    moments: Vec<(SimTime, Claim<'a>, bool)>,
     changes: Vec<(SimTime, Change)>,
     records: Vec<(SimTime, RecordEvent)>,
     sent_at: BTreeMap<u32, SimTime>,
@@ -51,9 +52,10 @@ impl<'a> Refuter<'a> {
         let mut moments = Vec::new();
         for claim in claims(waits).filter(|&claim| !core(claim).is_empty()) {
             let Range { start, end } = core(claim);
-            moments.extend((1..4).map(|quarter| (start + (end - start) * quarter / 4, claim)));
+            moments
+                .extend((1..4).map(|quarter| (start + (end - start) * quarter / 4, claim, false)));
         }
-        moments.sort_by_key(|&(at, _)| std::cmp::Reverse(at));
+        moments.sort_by_key(|&(at, ..)| std::cmp::Reverse(at));
 
         Refuter {
             spec,
@@ -98,10 +100,18 @@ impl<'a> Refuter<'a> {
     }
 
     fn compare_until(&mut self, now: SimTime) {
-        while let Some((at, claim)) = self.moments.pop_if(|&mut (at, _)| at < now) {
-            if !self.fits_state(claim) {
-                self.refute(&format!("the state at {at:?}"), claim);
+        while let Some((at, claim, is_second)) = self.moments.pop_if(|&mut (at, ..)| at < now) {
+            if self.fits_state(claim) {
+                continue;
             }
+            if is_second {
+                self.refute(&format!("the state at {at:?}"), claim);
+                continue;
+            }
+            // The moment may lie in a short piece between two equal ones. That has ended by the second look.
+            let later = at + short(claim.0);
+            let index = self.moments.partition_point(|&(at, ..)| at > later);
+            self.moments.insert(index, (later, claim, true));
         }
     }
 
