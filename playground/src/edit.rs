@@ -40,9 +40,8 @@ pub(crate) enum Edit {
     /// Changes one table with the header `table`, or adds it if there is none.
     SetSetting {
         table: String,
-        /// Its position among the tables with that header.
-        #[serde(default)]
-        index: usize,
+        /// The value of its key `name`. Without one, it is the first table.
+        name: Option<String>,
         key: String,
         value: String,
     },
@@ -156,10 +155,10 @@ impl Edit {
             Edit::MoveFault { name, by_ms } => move_fault(document, name, by_ms)?,
             Edit::SetSetting {
                 table,
-                index,
+                name,
                 key,
                 value,
-            } => set_setting(document, &table, index, &key, &value),
+            } => set(setting_table(document, &table, name)?, &key, &value),
         }
         edited.text = document.to_string();
         Ok(edited)
@@ -274,18 +273,25 @@ fn remove_tables(
     }
 }
 
-/// Sets `key` in the table with this `header` and `index`. Adds a table if there is none.
-fn set_setting(document: &mut DocumentMut, header: &str, index: usize, key: &str, value: &str) {
-    let name = table_name(header);
-    if name == "settings" {
-        document.entry(name).or_insert(Table::new().into());
-    } else if tables(document, name).is_empty() {
-        push_table(document, name, Value::InlineTable(Default::default()));
+/// Returns the table with this `header` and `name`. Without a name, it adds a table if there is none.
+fn setting_table<'a>(
+    document: &'a mut DocumentMut,
+    header: &str,
+    name: Option<String>,
+) -> Result<&'a mut dyn TableLike, Error> {
+    let kind = table_name(header);
+    if kind == "settings" {
+        document.entry(kind).or_insert(Table::new().into());
+    } else if tables(document, kind).is_empty() {
+        push_table(document, kind, Value::InlineTable(Default::default()));
     }
 
-    if let Some(table) = tables(document, name).into_iter().nth(index) {
-        set(table, key, value);
-    }
+    let mut tables = tables(document, kind).into_iter();
+    let table = tables.find(|table| {
+        name.as_ref()
+            .is_none_or(|name| string(*table, "name") == name)
+    });
+    table.ok_or_else(|| Error::NoSuchTable(kind.to_owned(), name.unwrap_or_default()))
 }
 
 /// Returns the name in a header, such as `topic` for `[[topic]]`.

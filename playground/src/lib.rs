@@ -171,6 +171,8 @@ enum Error {
     Profile(#[from] isrlab_scenarios::ProfileError),
     #[error("the text has no fault {0:?}")]
     NoSuchFault(String),
+    #[error("the text has no {0} {1:?}")]
+    NoSuchTable(String, String),
     #[error("{0:?} is not a time; accepted: a number with a unit, such as 30s or 1500ms")]
     NotATime(String),
     #[error("The run was stopped.")]

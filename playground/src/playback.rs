@@ -80,8 +80,8 @@ serialize_as_array!(Loss: at, partition, records);
 struct Traffic {
     acknowledged: u64,
     errors: u64,
-    /// The longest wait of a record offered in this interval.
-    wait_max: f64,
+    /// The longest wait of a record offered in this interval; `None` if there was none.
+    wait_max: Option<f64>,
     consumed: u64,
 }
 
@@ -187,7 +187,7 @@ impl Playback {
         let traffic = summary.history.overview.iter().map(|(_, totals)| Traffic {
             acknowledged: totals.acknowledged,
             errors: totals.errors,
-            wait_max: ms(totals.wait_max.as_nanos()),
+            wait_max: totals.wait_mean().map(|_| ms(totals.wait_max.as_nanos())),
             consumed: totals.read,
         });
         let losses = summary.history.losses.iter().map(|loss| Loss {

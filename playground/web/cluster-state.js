@@ -256,11 +256,12 @@ isrlab.ClusterState = (() => {
       const index = Math.min(traffic.length - 1, Math.floor(this.time / interval));
       const { acknowledged, consumed } = traffic[this.#intervalOfRates(index)];
       // An interval also covers the near future. Without this, a fault's effects would precede it.
-      const precedesFault = fault_starts.some(
-        (at) => at > this.time && at <= (index + 1) * interval,
+      const near = fault_starts.filter(
+        (at) => at >= index * interval && at <= (index + 1) * interval,
       );
+      const precedesFault = near.length > 0 && near.every((at) => at > this.time);
       const { errors, wait_max } = precedesFault
-        ? (traffic[index - 1] ?? { errors: 0, wait_max: 0 })
+        ? (traffic[index - 1] ?? { errors: 0, wait_max: null })
         : traffic[index];
       const rate = (number) => (number * 1000) / interval;
       return {

@@ -37,8 +37,8 @@ isrlab.controls = (() => {
 
   /** Lists the `tables` with one header, such as `[[topic]]`. Without any, it offers the one that an edit adds. */
   const tables = (header, all, selected) =>
-    (all.length > 0 ? all : [{}]).map(({ name }, index) =>
-      option(index, `${header} ${name ?? ""}`.trim(), { selected: index === selected }),
+    (all.length > 0 ? all : [{}]).map(({ name = "" }) =>
+      option(name, `${header} ${name}`.trim(), { selected: name === selected }),
     );
 
   const brokers = (all, selectedId) =>

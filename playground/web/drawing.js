@@ -408,7 +408,7 @@ isrlab.drawing = (() => {
         (it) => it.leader !== null && it.isr.length < replicationFactor(it),
       ),
       OfflinePartitionsCount: countIf(partitions, ({ leader }) => leader === null),
-      "longest wait of a record sent now": duration(traffic.wait),
+      "longest wait of a record sent now": traffic.wait === null ? "–" : duration(traffic.wait),
     };
     const row = (partition) => {
       const { name, leader, isr } = partition;

@@ -365,11 +365,9 @@
     if (!$("key").value) return;
     const [header, key] = $("key").value.split(" ");
     const tables = state.run?.outline.settings[header] ?? [];
-    const staysChosen = $("table").dataset.header === header && $("table").value < tables.length;
-    const index = staysChosen ? Number($("table").value) : 0;
-    $("table").dataset.header = header;
-    render("table", controls.tables(header, tables, index));
-    $("value").value = tables[index]?.[key] ?? "";
+    const chosen = tables.find(({ name }) => name === $("table").value) ?? tables[0];
+    render("table", controls.tables(header, tables, chosen?.name ?? ""));
+    $("value").value = chosen?.[key] ?? "";
     $("meaning").textContent = $("key").selectedOptions[0].dataset.about.replaceAll("`", "");
   }
 
@@ -540,8 +538,8 @@
   on("setting", "submit", (event) => {
     event.preventDefault();
     const [table, key] = $("key").value.split(" ");
-    const index = Number($("table").value);
-    simulation.edit({ type: "set_setting", table, index, key, value: $("value").value.trim() });
+    const name = $("table").value || null;
+    simulation.edit({ type: "set_setting", table, name, key, value: $("value").value.trim() });
   });
   on("fault", "submit", (event) => event.preventDefault());
   // An anchor such as "Skip to the result" must not replace the work in the address.

@@ -585,6 +585,13 @@ test("the form shows and changes only one table", async ({ serverUrl, open }) =>
   await page.getByLabel("Table of the setting").selectOption("[[topic]] clicks");
   await set("4", "5");
   await expect(editor(page)).toHaveValue(changed.replace("partitions = 4", "partitions = 5"));
+
+  // The draft has not run, so the form does not know its new topic.
+  await idle(page);
+  const draft = changed.replace("topic = [\n", 'topic = [\n  { name = "new", partitions = 1 },\n');
+  await editor(page).fill(draft);
+  await set("5", "6");
+  await expect(editor(page)).toHaveValue(draft.replace("partitions = 4", "partitions = 6"));
 });
 
 test("the wait of a new record rises with its fault", async ({ serverUrl, open }) => {
@@ -596,6 +603,40 @@ test("the wait of a new record rises with its fault", async ({ serverUrl, open }
   await expect(wait).toHaveText(/^\d+\.\d+ s$/);
   await seek(page, 28);
   await expect(wait).toHaveText(/ ms$/);
+});
+
+const SLOW_PRODUCER = `title = "A slow producer"
+duration = "60s"
+brokers = 3
+topic = [{ name = "orders", partitions = 1, replication.factor = 3 }]
+producer = [{ name = "app", topic = "orders", rate = "1/s" }]
+fault = [
+  { name = "first", kind = "crash", broker = 1, at = "30s", restart.after = "20s" },
+  { name = "second", kind = "pause", broker = 3, at = "30200ms", for = "1s" },
+]
+`;
+
+test("no wait is short in an outage, with few records or before a second fault", async ({
+  serverUrl,
+  open,
+}) => {
+  const page = await open(serverUrl);
+  const wait = page.getByText("longest wait of a record sent now").locator("+ *");
+  for (const [rate, seconds] of [
+    ["1/s", [31.1, 31.3, 31.5, 31.7, 31.9]],
+    ["100/s", [30.1]],
+  ]) {
+    await openFile(page, "slow.toml", SLOW_PRODUCER.replace("1/s", rate).replace("slow", rate));
+    await expect(page.locator("#title")).toHaveText(`A ${rate} producer`);
+    await idle(page);
+    await showTab(page, "Tables");
+    const texts = [];
+    for (const second of seconds) {
+      await seek(page, second);
+      texts.push(await wait.textContent());
+    }
+    expect(texts.filter((text) => text !== "–")).toEqual([expect.stringMatching(/^[\d.]+ s$/)]);
+  }
 });
 
 test("a broken draft loses neither the text that ran, nor keeps its error", async ({

@@ -333,6 +333,17 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
     state_in(line, state)
 }
 
+/// A broker skips a change of its role, in words that report no state. Without those words, the line is incomplete.
+pub(crate) fn other_skipped_role(line: &str) -> Option<Vec<LogEvent>> {
+    let words = [
+        " after marking ",
+        " correlation id ",
+        " because ",
+        " due to ",
+    ];
+    words.iter().any(|word| line.contains(word)).then(Vec::new)
+}
+
 /// A broker cannot become a follower, because the partition has no leader.
 pub(crate) fn leader_unavailable(line: &str) -> Option<Vec<LogEvent>> {
     Some(vec![LogEvent::LeaderUnavailable(named_partition(line)?)])

@@ -122,6 +122,8 @@ const EVENTS: &[(&str, Parser)] = &[
     ("PartitionState(controllerEpoch=", line::sent_state),
     ("LeaderAndIsrInfo:(Leader:", line::sent_state),
     ("UpdateMetadata request (Leader:", line::sent_state),
+    // The fragments of `same_role` end these lines, so a cut line has none.
+    ("Skipped the become-", line::other_skipped_role),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),
     ("CreateTime: ", |_| Some(Vec::new())),

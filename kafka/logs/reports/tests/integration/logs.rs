@@ -546,6 +546,24 @@ fn lines_that_were_cut_at_a_width_are_named() {
 }
 
 #[test]
+fn cut_lines_are_named_in_an_excerpt_and_before_whole_lines() {
+    let file = "../../validation/logs/4.4.0/unclean-election/node-2.log.gz";
+    let file = flate2::read::GzDecoder::new(std::fs::File::open(file).unwrap());
+    let whole = std::io::read_to_string(file).unwrap();
+    for width in [80, 120, 160, 200] {
+        let cut = || whole.lines().map(|line| &line[..line.len().min(width)]);
+        let excerpt = (whole.lines().zip(cut()))
+            .filter_map(|(line, cut)| line.contains("isr=[").then_some(cut))
+            .join("\n");
+        assert_eq!(read(&excerpt).input.lines_not_understood, 2, "{width}");
+    }
+
+    let cut = whole.lines().map(|line| &line[..line.len().min(160)]);
+    let mixed = cut.chain(whole.lines().rev().take(20)).join("\n");
+    assert!(read(&mixed).input.first_cut.is_some());
+}
+
+#[test]
 fn no_whole_log_looks_cut() {
     for folder in ["tests/logs", "../../validation/logs/4.4.0"] {
         assert_eq!(Logs::read(&[folder.into()]).unwrap().input.first_cut, None);
