@@ -273,7 +273,7 @@ fn remove_tables(
     }
 }
 
-/// Returns the table with this `header` and `name`. Without a name, it adds a table if there is none.
+/// Returns the table with this `header` and `name`, or without a name the first. Adds one if none has the header.
 fn setting_table<'a>(
     document: &'a mut DocumentMut,
     header: &str,

@@ -75,13 +75,19 @@ impl WidestLines {
 impl EqualLines {
     fn add_open(&mut self, number: u64, line: &str) {
         self.open += 1;
+
         let letters = line.chars().rev().filter(|c| c.is_alphabetic());
         let ending = letters.take(ENDING_LETTERS);
         let is_same = |(_, first): &(u64, String)| first.chars().eq(ending.clone());
         let is_repeated = self.first.as_ref().is_some_and(is_same);
+        let shows_nothing_new = self.has_other_ending || (is_repeated && self.has_second);
+        if shows_nothing_new {
+            return;
+        }
+
         // A cut record of JSON is unreadable anyway.
-        let is_plain_log_line = || !line.contains("{\"") && Matches::of(line).level.is_some();
-        if self.has_other_ending || (is_repeated && self.has_second) || !is_plain_log_line() {
+        let is_plain_log_line = !line.contains("{\"") && Matches::of(line).level.is_some();
+        if !is_plain_log_line {
             return;
         }
 
