@@ -59,8 +59,9 @@ impl Error {
 /// Escapes control codes and workflow commands. GitHub obeys `::` at the start of a line, and `##[` anywhere.
 fn escape(text: &str) -> Cow<'_, str> {
     let printable = printable::escape(text);
-    // A trace is long, and rarely needs a copy.
-    if !printable.contains("::") && !printable.contains("##[") {
+    // A trace is long, and rarely needs a copy. `str::contains` would be compiled with this package, which is not optimised.
+    let has = |part: &[u8]| memchr::memmem::find(printable.as_bytes(), part).is_some();
+    if !has(b"::") && !has(b"##[") {
         return printable;
     }
 

@@ -201,7 +201,7 @@ fn looks_like_reassignment(text: &str) -> bool {
 fn has_log_line(text: &str) -> bool {
     let mut is_found = false;
     let unwrapped = isrlab_logs::unwrap_lines(&mut text.as_bytes(), &mut |line| {
-        is_found |= !line.text.trim_start().starts_with('#') && is_log_line(line.text);
+        is_found = is_found || (!line.text.trim_start().starts_with('#') && is_log_line(line.text));
         Ok(())
     });
     unwrapped.is_ok() && is_found
