@@ -172,12 +172,16 @@ fn each_number_is_a_maximum(cases: u32) {
                 "<tr",
                 "</tr>",
             );
-            let bars = elements(&lab.read("w/ranking.svg"), "<text", "</text>").join(" ");
+            // If no fault does harm, there is no table and no chart.
+            let has_rows = !tallies.is_empty();
+            assert_eq!(lab.path("w/ranking.svg").exists(), has_rows);
+            let chart = has_rows.then(|| lab.read("w/ranking.svg"));
+            let bars = elements(&chart.unwrap_or_default(), "<text", "</text>").join(" ");
 
             let is_varied = options.contains("--vary");
             let rows = tallies.chunk_by(|one, next| !is_varied && one["fault"] == next["fault"]);
-            assert_eq!(rows.clone().count() + 1, table.len());
-            for (row, cells) in rows.zip(&table[1..]) {
+            assert_eq!(rows.clone().count() + usize::from(has_rows), table.len());
+            for (row, cells) in rows.zip(table.iter().skip(1)) {
                 for tally in row {
                     let is_own = |run: &&Row| match tally["settings"][0].as_str() {
                         Some(setting) => {
