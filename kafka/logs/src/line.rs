@@ -330,6 +330,12 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         }),
         ..State::default()
     };
+
+    // Each version ends with the previous leader or its epoch. A cut line is good only if it has the ISR or its leader.
+    let has_news = state.isr.is_some() || (is_follower && state.leader.is_some());
+    if !has_news && !line.contains(". Previous ") {
+        return None;
+    }
     state_in(line, state)
 }
 
@@ -340,6 +346,7 @@ pub(crate) fn other_skipped_role(line: &str) -> Option<Vec<LogEvent>> {
         " correlation id ",
         " because ",
         " due to ",
+        " at a newer partition epoch ",
     ];
     words.iter().any(|word| line.contains(word)).then(Vec::new)
 }

@@ -122,7 +122,7 @@ const EVENTS: &[(&str, Parser)] = &[
     ("PartitionState(controllerEpoch=", line::sent_state),
     ("LeaderAndIsrInfo:(Leader:", line::sent_state),
     ("UpdateMetadata request (Leader:", line::sent_state),
-    // A whole line of this kind ends with "since it is already…", and matches above. A cut one only matches here.
+    // A whole line of this kind that reports the current state matches above. A cut one only matches here.
     ("Skipped the become-", line::other_skipped_role),
     // A dump of the metadata log. `CreateTime` is the time of the records that follow.
     ("\"type\":\"PARTITION_", line::record),

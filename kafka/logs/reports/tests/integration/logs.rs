@@ -353,7 +353,7 @@ fn a_missing_line_gives_an_implied_change() {
 
 #[test]
 fn a_truncation_has_a_size_only_if_the_old_offset_is_logged() {
-    let follows = "INFO [Broker id=2] Follower t-0 starts at leader epoch 1 from offset 90 with high watermark 5.";
+    let follows = "INFO [Broker id=2] Follower t-0 starts at leader epoch 1 from offset 90 with high watermark 5. Previous leader epoch was 0.";
     let cut = |offset| format!("INFO [Log partition=t-0, dir=/d] Truncating to offset {offset}");
     assert_eq!(
         facts(&read_lines(&[follows, &cut(80), &cut(50)])),
@@ -377,7 +377,7 @@ fn a_truncation_has_a_size_only_if_the_old_offset_is_logged() {
 fn leader_changes_are_found_in_the_lines_of_one_node() {
     let role = |role, epoch| {
         format!(
-            "INFO [Broker id=1] {role} t-0 starts at leader epoch {epoch} from offset 9 with high watermark 9"
+            "INFO [Broker id=1] {role} t-0 starts at leader epoch {epoch} from offset 9 with high watermark 9. Previous leader epoch was -1."
         )
     };
     assert_eq!(
@@ -545,11 +545,14 @@ fn lines_that_were_cut_at_a_width_are_named() {
     }
 }
 
+fn recorded(name: &str) -> String {
+    let file = std::fs::File::open(format!("../../validation/logs/{name}.log.gz")).unwrap();
+    std::io::read_to_string(flate2::read::GzDecoder::new(file)).unwrap()
+}
+
 #[test]
 fn cut_lines_are_named_in_an_excerpt_and_before_whole_lines() {
-    let file = "../../validation/logs/4.4.0/unclean-election/node-2.log.gz";
-    let file = flate2::read::GzDecoder::new(std::fs::File::open(file).unwrap());
-    let whole = std::io::read_to_string(file).unwrap();
+    let whole = recorded("4.4.0/unclean-election/node-2");
     for width in [80, 120, 160, 200] {
         let cut = || whole.lines().map(|line| &line[..line.len().min(width)]);
         let excerpt = (whole.lines().zip(cut()))
@@ -561,6 +564,31 @@ fn cut_lines_are_named_in_an_excerpt_and_before_whole_lines() {
     let cut = whole.lines().map(|line| &line[..line.len().min(160)]);
     let mixed = cut.chain(whole.lines().rev().take(20)).join("\n");
     assert!(read(&mixed).input.first_cut.is_some());
+}
+
+#[test]
+fn a_cut_hides_no_isr_of_a_new_leader_without_a_warning() {
+    let whole = recorded("2.8.2/offline-partition/node-1");
+    let excerpt = whole.lines().filter(|line| line.contains("ISR"));
+    let uncut = read(&excerpt.clone().join("\n"));
+    assert_eq!(uncut.history.changes.len(), 1);
+    for width in 100..200 {
+        let mut cut = excerpt.clone().map(|line| &line[..line.len().min(width)]);
+        let logs = read(&cut.join("\n"));
+        let is_named = logs.input.lines_not_understood > 0;
+        assert!(is_named || facts(&logs) == facts(&uncut), "{width}");
+    }
+}
+
+#[test]
+fn an_outdated_state_that_a_leader_skips_is_no_event() {
+    let logs = read_lines(&[
+        &metadata("1, 2", 5),
+        "INFO [Broker id=1] Skipped the become-leader state change for t-0 and partition state \
+         (leader=1, leaderEpoch=0, isr=[1], partitionEpoch=4) since the leader is already at a newer partition epoch 5.",
+    ]);
+    assert_eq!(facts(&logs), "");
+    assert_eq!(logs.input.lines_not_understood, 0);
 }
 
 #[test]
