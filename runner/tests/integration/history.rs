@@ -85,6 +85,7 @@ fn a_loss_that_begins_among_old_batches_is_known_only_for_the_topic() {
 #[test]
 fn rare_runs_give_the_same_counts_as_single_records() {
     for text in [
+        include_str!("naive/cases/gap-across-obstacles.toml"),
         include_str!("naive/cases/part-of-a-batch.toml"),
         include_str!("naive/cases/refused-expansion.toml"),
     ] {

@@ -32,8 +32,8 @@ pub(super) struct Gauges {
     partitions: Vec<PartitionGauges>,
     /// By partition: its latest period without a leader that has ended.
     last_leaderless: Vec<Range<SimTime>>,
-    /// The periods that were reported to [`Self::on_obstacle`]. They are judged when the run ends.
-    blocked: Timelines,
+    /// The periods that were reported to [`Self::on_obstacle`], however short. [`Self::finish`] adds the impaired ones.
+    pub blocked: Timelines,
     /// See [`super::Findings::leaderless_max`].
     pub leaderless_max: SimDuration,
     /// See [`super::Outages::impaired`].
@@ -174,7 +174,8 @@ impl Gauges {
 
         // A record that was on time may have waited for the last part of such a period.
         let missed_min = waits.outages.threshold + waits.outages.on_time_max;
-        for (partition, period) in std::mem::take(&mut self.blocked).iter() {
+        let mut blocked = std::mem::take(&mut self.blocked);
+        for (partition, period) in blocked.iter() {
             if period.length() > missed_min {
                 let is_endless = period.until == end && !has_open_outage[partition.index()];
                 let impaired_until = if is_endless {
@@ -185,6 +186,10 @@ impl Gauges {
                 self.add_impaired(partition, period.from..impaired_until, waits);
             }
         }
-        self
+
+        for (partition, &period) in self.impaired.iter() {
+            blocked.add(partition, period);
+        }
+        Gauges { blocked, ..self }
     }
 }

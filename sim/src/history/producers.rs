@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use super::{Outage, Outages, RecordCounts, Timeline};
+use super::{Outage, Outages, RecordCounts, Timeline, Timelines};
 use crate::engine::{SimDuration, SimTime};
 use crate::event::PartitionIndex;
 use isrlab_protocol::Acks;
@@ -91,16 +91,16 @@ impl ProducerWaits {
 
 impl Outages {
     /// Joins each [unresolved](Outage::is_unresolved) outage with the next one, if no write can have succeeded between
-    /// them. That is so if the partition was [impaired](Self::impaired) throughout. It is also assumed for one
-    /// producer, if its next record came within the threshold and was late too.
-    pub(super) fn close_gaps(&mut self, producers: &mut [ProducerFindings]) {
-        let impaired = &self.impaired.partitions;
+    /// them. That is so if the partition was `blocked` throughout, by one obstacle or several. It is also assumed
+    /// for one producer, if its next record came within the threshold and was late too.
+    pub(super) fn close_gaps(&mut self, producers: &mut [ProducerFindings], blocked: &Timelines) {
+        let blocked = &blocked.partitions;
         for producer in producers {
             let mut gaps = Vec::new();
             for &(partition, ref timeline) in &producer.waits.by_partition {
-                let own = timeline.unresolved_gaps().filter(|gap| {
-                    gap.length() <= self.threshold || impaired[partition].covers(gap)
-                });
+                let own = timeline
+                    .unresolved_gaps()
+                    .filter(|gap| gap.length() <= self.threshold || blocked[partition].covers(gap));
                 gaps.extend(own.map(|gap| (partition, gap)));
             }
             for (partition, gap) in gaps {
@@ -110,9 +110,9 @@ impl Outages {
         }
 
         // The next outage of a partition can be that of another producer.
-        for (partition, impaired) in PartitionIndex::enumerate(impaired) {
+        for (partition, blocked) in PartitionIndex::enumerate(blocked) {
             let gaps = self.observed.partitions[partition].unresolved_gaps();
-            for gap in gaps.filter(|gap| impaired.covers(gap)).collect::<Vec<_>>() {
+            for gap in gaps.filter(|gap| blocked.covers(gap)).collect::<Vec<_>>() {
                 self.observed.add(partition, gap);
             }
         }
