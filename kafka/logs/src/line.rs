@@ -331,9 +331,11 @@ pub(crate) fn role_change(line: &str) -> Option<Vec<LogEvent>> {
         ..State::default()
     };
 
-    // Each version ends with the previous leader or its epoch. A cut line is good only if it has the ISR or its leader.
+    // Each version ends with the previous leader or its epoch, and one that lists replicas begins with the ISR.
+    // A line that was cut or wrapped is good only if it still has the ISR or a follower's leader.
     let has_news = state.isr.is_some() || (is_follower && state.leader.is_some());
-    if !has_news && !line.contains(". Previous ") {
+    let has_all_fields = line.contains(". Previous ") && !line.contains("eplicas [");
+    if !has_news && !has_all_fields {
         return None;
     }
     state_in(line, state)

@@ -6,7 +6,7 @@
 //!
 //! If all waiting records fail together, none waits until the next is offered. That gap is no recovery, so it does not
 //! split an outage: see `Outages::close_gaps`.
-//! The outage continues with the next late record, if the partition could not commit meanwhile, or if the same producer
+//! The outage continues with the next late record, if the partition had an obstacle throughout, or if the same producer
 //! sent that record within the threshold.
 
 use std::cmp::Ordering;

@@ -90,9 +90,9 @@ impl ProducerWaits {
 }
 
 impl Outages {
-    /// Joins each [unresolved](Outage::is_unresolved) outage with the next one, if no write can have succeeded between
-    /// them. That is so if the partition was `blocked` throughout, by one obstacle or several. It is also assumed
-    /// for one producer, if its next record came within the threshold and was late too.
+    /// Joins each [unresolved](Outage::is_unresolved) outage with the next one, if no recovery is known between them.
+    /// That is so if the partition was `blocked` throughout, by one obstacle or several. An obstacle need not stop every
+    /// producer. It is also so for one producer, if its next record came within the threshold and was late too.
     pub(super) fn close_gaps(&mut self, producers: &mut [ProducerFindings], blocked: &Timelines) {
         let blocked = &blocked.partitions;
         for producer in producers {

@@ -573,10 +573,13 @@ fn a_cut_hides_no_isr_of_a_new_leader_without_a_warning() {
     let uncut = read(&excerpt.clone().join("\n"));
     assert_eq!(uncut.history.changes.len(), 1);
     for width in 100..200 {
-        let mut cut = excerpt.clone().map(|line| &line[..line.len().min(width)]);
-        let logs = read(&cut.join("\n"));
-        let is_named = logs.input.lines_not_understood > 0;
-        assert!(is_named || facts(&logs) == facts(&uncut), "{width}");
+        let parts = (excerpt.clone()).map(|line| line.split_at(line.len().min(width)));
+        let cut = parts.clone().map(|(start, _)| start).join("\n");
+        let wrapped = parts.flat_map(|(start, rest)| [start, rest]).join("\n");
+        for logs in [read(&cut), read(&wrapped)] {
+            let is_named = logs.input.lines_not_understood > 0;
+            assert!(is_named || facts(&logs) == facts(&uncut), "{width}");
+        }
     }
 }
 
