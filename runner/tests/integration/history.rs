@@ -85,13 +85,21 @@ fn a_loss_that_begins_among_old_batches_is_known_only_for_the_topic() {
 #[test]
 fn rare_runs_give_the_same_counts_as_single_records() {
     for text in [
-        include_str!("naive/cases/gap-across-obstacles.toml"),
         include_str!("naive/cases/part-of-a-batch.toml"),
         include_str!("naive/cases/refused-expansion.toml"),
     ] {
         let case = Case(Scenario::parse(text, "case.toml").unwrap());
         assert_agreement(&case);
     }
+}
+
+#[test]
+fn an_outage_continues_while_one_short_obstacle_follows_another() {
+    let text = include_str!("naive/cases/gap-across-obstacles.toml");
+    let case = Case(Scenario::parse(text, "case.toml").unwrap());
+    // The first record is offered at 10 s, and no write of its producer can succeed before 28.5 s.
+    let longest = assert_agreement(&case).history.outages.observed.longest();
+    assert_eq!(longest.as_nanos() / 100_000_000, 185);
 }
 
 #[test]

@@ -241,8 +241,11 @@ impl Health {
         let too_small = self.periods(end, |state| state.spare_members < 0);
         let of_partition = |index: usize| {
             // A short period with a small ISR may end before the leader learns of it.
+            // From Kafka 3.7 on, a later commit shows a leader that has not learned of it, and takes writes.
             let too_small = too_small[index].0.iter().filter(|period| {
-                self.needs_min_isr(index) && period.end - period.start > threshold
+                let later = period.start + threshold..period.end;
+                let has_commit = self.commits[index].iter().any(|at| later.contains(at));
+                self.needs_min_isr(index) && !later.is_empty() && !(self.caps_min_isr && has_commit)
             });
             let periods = leaderless[index].0.iter().chain(&self.obstacles[index]);
             periods.chain(too_small).cloned().collect()
